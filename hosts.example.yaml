@@ -230,6 +230,10 @@ clusters:
     # Whether 13-client-access switches authentication on for the clients under `access`. It never
     # switches it off.
     authentication: true
+    # etcd users that you manage by hand. The runbooks never change them. With authentication on,
+    # status and all.ts report each other user that is not under `access`. A change has no effect on
+    # a running cluster.
+    #unmanagedUsers: [ legacy-app ]
 
     # Prometheus metrics. See 15-monitoring.
     monitoring:

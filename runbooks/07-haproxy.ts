@@ -24,6 +24,7 @@ import { waitFor } from '../lib/steps/wait.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { noAutomaticRestart } from './etcd/config/needrestart.ts'
 import { template } from './etcd/config/template.ts'
+import { isRevocable } from './etcd/health/unowned-certificates.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains } from './etcd/network/drain.ts'
@@ -58,7 +59,7 @@ export default runbook(
     next: runbookCommand('08-backup'),
     guardWhenIncluded: run => [wouldMoveEndpoint(run), wouldInstallHaproxy(run)],
     guardWhenRunDirectly: run => [wouldBreakHaproxy(run), portWithoutFirewall(run)],
-    issuesOrRevokesCertificates: async run => (await formerLoadBalancers(run)).length > 0,
+    issuesOrRevokesCertificates: async run => (await formerLoadBalancers(run)).some(isRevocable),
     // Health checks verify the names in provided certificates.
     prepare: cluster => readProvidedCertificates(cluster),
   },

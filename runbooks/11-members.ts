@@ -35,12 +35,17 @@ import { leftMarker, moveMarker, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { drain } from './etcd/network/drain.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
-import { abandonedJoins } from './etcd/pki/abandoned-joins.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { stopMember } from './etcd/service/replace-data.ts'
 import { etcdService, transferLeadership } from './etcd/service/restart.ts'
-import { hostsBeforeJoins } from './tasks/11-members/certificates.ts'
+import { confirmRevocation } from './etcd/service/revoke.ts'
+import {
+  hostsBeforeJoins,
+  planRevocation,
+  retireLostCertificates,
+  revokeReplaced,
+} from './tasks/11-members/certificates.ts'
 import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
 import { addMembers, emptyDataDirectory, finishJoin, joinCluster } from './tasks/11-members/join-steps.ts'
 import {
@@ -75,13 +80,7 @@ import {
   REPLACE_EXCEPTIONS,
   replacedHosts,
 } from './tasks/11-members/replace-checks.ts'
-import {
-  confirmRevocation,
-  isEnabled,
-  retireHosts,
-  retireMachines,
-  revokeCertificates,
-} from './tasks/11-members/retire.ts'
+import { isEnabled, retireHosts, retireMachines, revokeCertificates } from './tasks/11-members/retire.ts'
 import { allowedSettings, hostsToUpdate } from './tasks/11-members/settings.ts'
 
 // For 16-move.
@@ -184,7 +183,7 @@ export default runbook(
     await run.ensure('Remove the IDs of the old members', moved, () => [noFile(moveMarker)])
     if (moved.length) cluster.reminders.set('move', AFTER_MOVE)
     await retireHosts(run, leaving)
-    await revokeCertificates(run, retired)
+    await revokeCertificates(run, retired, stillMembers)
 
     // This also restarts members at their new addresses. Until then, they need their old certificates.
     await keepLoadBalancersServing(run)
@@ -198,7 +197,6 @@ export default runbook(
     await include(backup)
     // The firewall needed its rules for the old address of a moved member until now.
     if (hasOldRules) await include(preflight)
-    await run.report(abandonedJoins(cluster))
     if (cluster.backup.elsewhere && losesMachine)
       await run.report(
         notice('A lost or stolen machine can still read all copies in restic', {
@@ -216,7 +214,9 @@ async function replaceMembers(run: Run, hosts: Host[]) {
   await useRunningSettings(run, hosts)
   await checkReplacement(run, hosts)
   const issuesCertificates = await needsCertificates(run, hosts)
-  await run.agreeByName(await effectsOf(hosts))
+  const revoked = await planRevocation(run, hosts, issuesCertificates)
+  await run.agreeByName(await effectsOf(hosts, revoked.length > 0))
+  await retireLostCertificates(run, hosts, revoked)
 
   // 2. Stop etcd and rename the data. The stop of a leader can cause an election, so the check waits.
   const hasMajority = () => stopIf(waitFor(cluster, () => cannotReplace(hosts), 10))
@@ -253,6 +253,9 @@ async function replaceMembers(run: Run, hosts: Host[]) {
       await run.rolling(`Write the final settings of ${host.name}`, [host], memberSettings, etcdService(run))
     await finishJoin(run, host)
   }
+
+  // 5. Revoke the certificates that the machine has lost.
+  await revokeReplaced(run, hosts, revoked)
   await restoreTools(run, hosts)
 }
 

@@ -2,7 +2,6 @@ import { join, relative } from 'node:path'
 import {
   failed,
   firstFailure,
-  NO_CHANGE,
   notice,
   paste,
   refused,
@@ -17,21 +16,26 @@ import { recheck } from '../lib/steps/wait.ts'
 import { listed, listedFew, names } from '../lib/util/text.ts'
 import {
   type ClientFolder,
-  certificatesOf,
   clientFolders,
   clientNames,
   describeAccess,
-  moveToRevoked,
-  removedClients,
   usesGateway,
 } from './etcd/clients/access.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
 import { ensureClientFolder, folderChange, prepareClients } from './etcd/clients/folder.ts'
 import { isPasswordRejected, passwordWouldBeLogged } from './etcd/clients/passwords.ts'
 import { outdatedPatroni } from './etcd/clients/patroni.ts'
-import { certificatesWithoutUser, isAuthEnabled, readUsersAndRoles, wantsAuth } from './etcd/clients/users.ts'
+import {
+  certificatesWithoutUser,
+  describeUsers,
+  isAuthEnabled,
+  MOST_USERS,
+  readUsersAndRoles,
+  wantsAuth,
+} from './etcd/clients/users.ts'
 import { asWord } from './etcd/cluster/answers.ts'
 import { inspect, type Member, membersOf, serving } from './etcd/cluster/state.ts'
+import { unownedCredentials } from './etcd/health/unowned-credentials.ts'
 import { etcdctlOn } from './etcd/install/etcdctl-wrapper.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { revokedFile } from './etcd/inventory/paths.ts'
@@ -39,11 +43,11 @@ import { compareVersions } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { pendingClientEndpoint, pendingLoadBalancers } from './etcd/network/old-endpoints.ts'
 import { day, inspectCertificate } from './etcd/pki/certificate.ts'
-import { asRetired, REVOKED, revokedLocally } from './etcd/pki/local-record.ts'
-import { revokedButInUse, revokeSerials } from './etcd/pki/revocation.ts'
+import { REVOKED, revokedLocally } from './etcd/pki/local-record.ts'
+import { revokedButInUse } from './etcd/pki/revocation.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { casNotLoaded } from './etcd/pki/trusted-cas.ts'
-import { etcdService } from './etcd/service/restart.ts'
+import { revoke } from './etcd/service/revoke.ts'
 import {
   describeClients,
   detectClients,
@@ -51,13 +55,11 @@ import {
   remainingSteps,
   wouldBeLockedOut,
 } from './tasks/13-client-access/lockout.ts'
-import { allUsers, recreateUsers, unmanagedUsers } from './tasks/13-client-access/user-resources.ts'
+import { retireCertificates } from './tasks/13-client-access/revocations.ts'
+import { allUsers, recreateUsers, usersWithoutOwner } from './tasks/13-client-access/user-resources.ts'
 
 /** The oldest external etcd that passes the preflight checks of this kubeadm. */
 const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }
-
-/** While authentication is off, a client can create any number of users. A message names at most this many. */
-const MOST_USERS = 50
 
 export default runbook(
   import.meta,
@@ -69,13 +71,16 @@ export default runbook(
       'zx runbooks/13-client-access.ts            # apply it; renew certificates',
     ],
     extraCommonOptions: ['allow-downtime', 'pki-passphrase-fd'],
-    options: { 'clients-updated': 'confirm that clients are prepared for authentication or a new password' },
+    options: {
+      'clients-updated': 'confirm that clients are prepared for authentication or a new password',
+      'revoke-unlisted': 'also delete the users, and revoke the certificates, that status reports',
+    },
     requiredHosts: ({ members }) => members,
     prepare: prepareClients,
     issuesOrRevokesCertificates: () => true,
   },
   async run => {
-    const { cluster, hosts, members, check, agree, changeLocally, ensure, rolling } = run
+    const { cluster, hosts, members, check, agree, ensure } = run
 
     const state = await inspect(cluster)
     await check(
@@ -84,23 +89,10 @@ export default runbook(
     )
     await check('Check that no host uses a revoked certificate', reachable(hosts).map(revokedButInUse))
 
-    // Revocations come first, so that no later refusal delays them. The moved folders let a killed run resume.
-    const removed = removedClients(cluster)
-    if (removed.length) {
-      await check(
-        'Check that the inventory has an access section',
-        !cluster.access && accessIsMissing(removed),
-      )
-      await agree(`The certificates of ${listed(removed)} stop working permanently. Revoke them?`)
-      await changeLocally(`Revoke the certificates of ${listed(removed)}`, () =>
-        moveToRevoked(cluster, removed),
-      )
-    }
-    // A dry run has not moved the folders.
-    const pending = run.options.dryRun ? removed : []
-    const planned = certificatesOf(cluster, pending).map(asRetired)
-    const crl = () => revokeSerials([...revokedLocally(cluster), ...planned.map(({ serial }) => serial)])
-    await rolling('Update the certificate revocation list', members, crl, etcdService(run))
+    // Revocations come first, so that no later refusal delays them.
+    const planned = await retireCertificates(run)
+    const serials = [...revokedLocally(cluster), ...planned.map(({ serial }) => serial)]
+    await revoke(run, 'Update the certificate revocation list', serials)
 
     // Users and roles are replicated, so one member is enough.
     const [member] = serving(await inspect(cluster))
@@ -127,7 +119,10 @@ export default runbook(
         'Check that no password is replaced',
         withPassword.map(folder => hasAnotherPassword(member, folder)),
       )
-    await ensure('Update users and roles', [member], host => allUsers(host, pending))
+    const unlisted = run.options.own.has('revoke-unlisted') ? await usersWithoutOwner(member) : []
+    if (unlisted.length)
+      await agree(`Programs that log in as ${describeUsers(unlisted)} lose all access. Delete these users?`)
+    await ensure('Update users and roles', [member], host => allUsers(host, unlisted))
     if (run.isIncluded && !run.hasChanged()) return
 
     // The switch needs work on the clients, so all.ts never makes it.
@@ -135,7 +130,7 @@ export default runbook(
     if (isSwitching) await enableAuth(run, member)
 
     await showClients(run, member)
-    await showUnmanagedAccess(run, member)
+    await showRemainingAccess(run)
     await run.report(tooOldForKubeadm(cluster))
     if (await isAuthEnabled(member)) {
       const { clients, unread } = await detectClients(member)
@@ -187,7 +182,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
         next: 'to avoid that, answer no, and see “Keep /primary answering” in docs/clients.md',
       }),
   )
-  const unmanaged = await unmanagedUsers(member)
+  const unmanaged = [...cluster.unmanagedUsers, ...(await usersWithoutOwner(member))]
   await agree(
     `Only ${listedFew([...clientNames(cluster), 'the admin', ...unmanaged.map(name => `the unmanaged user ${asWord(name)}`)], clientNames(cluster).length + MOST_USERS)} keep access. ` +
       'Certificates that were issued elsewhere under other names stop working, and so do passwords of managed users that were set by hand. ' +
@@ -239,19 +234,6 @@ function tooOldForKubeadm({ access = {}, etcd: { version } }: ClusterSpec) {
       { next: 'if you use kubeadm, upgrade etcd first: see docs/runbooks/10-upgrade.md' },
     )
   )
-}
-
-function accessIsMissing(clients: string[]) {
-  return refused(`Removing access from the inventory would lock out ${listed(clients)}`, {
-    because: 'removed clients are revoked permanently, and authentication is not switched off',
-    state: NO_CHANGE,
-    next: [
-      'put the access section back. To give a client full access, write:',
-      paste(`${clients[0]}: { all: true }`),
-      'To revoke all clients, write:',
-      paste('access: {}'),
-    ],
-  })
 }
 
 function cannotVerifyClients({ name, tlsPhase, settings, hasUnverifiedChange }: Member) {
@@ -322,14 +304,9 @@ async function showClients({ cluster, table, report }: Run, member: Host) {
   )
 }
 
-async function showUnmanagedAccess({ cluster, members, report }: Run, member: Host) {
-  const unmanaged = await unmanagedUsers(member)
-  if (unmanaged.length)
-    await report(
-      warning(`Unmanaged users keep their access: ${listedFew(unmanaged.map(asWord), MOST_USERS)}`, {
-        next: ['To delete a user:', etcdctlOn(member, 'user', 'delete', unmanaged[0]!)],
-      }),
-    )
+async function showRemainingAccess({ cluster, members, options, isIncluded, hasChanged, report }: Run) {
+  // all.ts checks this at its end.
+  if (!isIncluded && !(options.dryRun && hasChanged())) await report(unownedCredentials(cluster))
 
   const skipped = cluster.members.filter(host => !members.includes(host))
   if (skipped.length && revokedLocally(cluster).length)

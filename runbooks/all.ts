@@ -21,7 +21,7 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
 import { advertisedAddresses } from './etcd/pki/advertised.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
-import { accessNotApplied, managesClients } from './tasks/all/access.ts'
+import { accessNotApplied, checkOwners, managesClients, revokeReplacedMachines } from './tasks/all/access.ts'
 import { confirmNewClientPort } from './tasks/all/ports.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
 
@@ -91,6 +91,7 @@ export default runbook(
     await include(tls)
     await include(haproxy)
     await include(backup)
+    await revokeReplacedMachines(run)
     if (await managesClients(cluster)) {
       await run.prepare(clientAccess)
       await include(clientAccess)
@@ -104,6 +105,7 @@ export default runbook(
     // 13-client-access cannot run before TLS is on. This check comes last, so it does not block the copy of pki/.
     if (hadTls && clientNames(cluster).length)
       run.atEnd(() => check('Check that client access matches the inventory', accessNotApplied(cluster)))
+    run.atEnd(checkOwners)
     run.atEnd(() => run.hasChanged() || run.suggest([]))
   },
 )

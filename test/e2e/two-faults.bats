@@ -116,5 +116,8 @@ lose_data() { on "$1" sh -c "systemctl stop etcd && mv /var/lib/etcd/$1.etcd /sr
   [[ $output == *09-restore.ts*'--from-survivor --set-up'* && $output != *11-members.ts* ]]
   run -0 runbook 09-restore --from-survivor --set-up --yes --confirm-cluster "$LAB" --wait 2m
   for host in etcd1 etcd3 etcd4; do [ "$(ctl "$host" get /last --print-value-only)" = yes ]; done
+  run -1 runbook status
+  [[ $output == *'certificates of the old '*11-members.ts* ]]
+  runbook 11-members --yes --confirm-cluster "$LAB"
   run -0 runbook status
 }

@@ -1,14 +1,10 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { sync } from '../../../lib/resources/local-files.ts'
-import { type Cluster, onAll, reachable } from '../../../lib/steps/host.ts'
-import { attempt } from '../../../lib/util/functions.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
 import { localRecord, REVOKED, type Recorded, retire } from '../pki/local-record.ts'
-import { readCrls } from '../pki/revocation.ts'
-import { recordOn } from '../pki/serial-record.ts'
 
 // The clients that the inventory lists under `access`.
 
@@ -105,23 +101,6 @@ export const revokedClients = (cluster: ClusterSpec) =>
 /** All certificates that these clients have had. */
 export const certificatesOf = (cluster: ClusterSpec, clients: string[]): Recorded[] =>
   recordedClients(cluster).filter(({ name }) => clients.includes(name))
-
-/**
- * Clients that were removed from the inventory, and whose certificates a reachable member still accepts.
- * It also reads the members' records, because the PKI directory may be old, missing or unreadable.
- */
-export const removedWithAccess = async (cluster: Cluster): Promise<string[]> => {
-  const onMembers = await onAll(reachable(cluster.members), recordOn)
-  const inInventory = clientNames(cluster)
-  const removed = [...(attempt(() => localRecord(cluster)) ?? []), ...onMembers.flat()].filter(
-    ({ kind, name }) => kind === 'client' && !inInventory.includes(name),
-  )
-  const crls = removed.length ? await readCrls(cluster) : []
-  const accepted = removed.filter(({ serial, isRetired }) =>
-    crls.length ? crls.some(crl => !crl.includes(serial)) : !isRetired,
-  )
-  return [...new Set(accepted.map(({ name }) => name))]
-}
 
 /** Marks the certificates of these clients as revoked, and moves their folders to pki/<cluster>/revoked. */
 export const moveToRevoked = (cluster: ClusterSpec, clients: string[]): void => {

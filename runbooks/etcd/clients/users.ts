@@ -1,9 +1,10 @@
 import { failed, type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
-import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { linesOf } from '../../../lib/util/text.ts'
+import { linesOf, listedFew } from '../../../lib/util/text.ts'
+import { asWord } from '../cluster/answers.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { pair } from '../inventory/paths.ts'
@@ -57,6 +58,24 @@ export const adminUsers = async (member: Host): Promise<string[]> => {
   return [...new Set([ADMIN_USER, admin?.commonName ?? ADMIN_USER])]
 }
 
+/** The users that are not admins, and that the inventory does not list. @throws Problem exit 1 if etcd does not list them */
+export const unlistedUsers = async (member: Host): Promise<string[]> => {
+  const { cluster } = member
+  // While the admin certificate is replaced, the members have different admins.
+  const [admins, { users }] = await Promise.all([
+    onAll(reachable(cluster.members), adminUsers),
+    readUsersAndRoles(member),
+  ])
+  const owned = [...admins.flat(), ...clientNames(cluster), ...cluster.unmanagedUsers]
+  return [...users.keys()].filter(name => !owned.includes(name))
+}
+
+/** While authentication is off, a client can create any number of users. A message names at most this many. */
+export const MOST_USERS = 50
+
+/** Names of users for a message. */
+export const describeUsers = (users: string[]): string => listedFew(users.map(asWord), MOST_USERS)
+
 /** Undefined if the member does not answer. */
 export const isAuthEnabled = async (member: Host): Promise<boolean | undefined> => {
   const { certificate, key } = pair('server')
@@ -74,19 +93,21 @@ export const clusterHasAuth = async (cluster: Cluster): Promise<boolean | undefi
   return member && isAuthEnabled(member)
 }
 
+export const AUTH_UNKNOWN = warning('Cannot read whether authentication is on', {
+  kind: 'authentication-unknown',
+  next: [
+    'a member did not answer in time, or rejects a certificate. Fix any other finding, then run:',
+    runbookCommand('status'),
+  ],
+})
+
 /** A warning unless authentication is on as the inventory asks. A restore or `etcdctl auth disable` switches it off. */
 export const missingAuth = async (cluster: Cluster): Promise<Problem | undefined> => {
   if (!wantsAuth(cluster) || !serving(await inspect(cluster)).length) return
   const isEnabled = await clusterHasAuth(cluster)
   if (isEnabled) return
   return isEnabled === undefined
-    ? warning('Cannot read whether authentication is on', {
-        kind: 'authentication-unknown',
-        next: [
-          'a member did not answer in time, or rejects a certificate. Fix any other finding, then run:',
-          runbookCommand('status'),
-        ],
-      })
+    ? AUTH_UNKNOWN
     : warning(
         'Authentication is off, although the inventory lists clients. Every certificate has full access',
         {

@@ -3,16 +3,16 @@ import { type Attributes, difference, unmanagedFile } from '../../../lib/resourc
 import { readAccount } from '../../../lib/resources/users.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import { Secret } from '../../../lib/util/secret.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
-import { balancerSsl, ETCD_USER, pair } from '../inventory/paths.ts'
+import { balancerSsl, certificateRecord, ETCD_USER, pair } from '../inventory/paths.ts'
 import { type CaKind, caExists, caPaths, loadCa } from './ca.ts'
 import { type CertificateSpec, inspectCertificate, isIssuedBefore, pemOf } from './certificate.ts'
 import { keptNames } from './host-names.ts'
 import { type KeyPair, openKey, revealKey } from './keys.ts'
-import { recordUnconfirmed } from './local-record.ts'
+import { localRecord, parseRecord, recordUnconfirmed } from './local-record.ts'
 import { ADMIN_USER, clientSpec, HAPROXY_USER, peerSpec, serverSpec, type Use } from './profiles.ts'
 import { type Pair, pairFor } from './provided.ts'
 import { revocationList, revokedOnAnyMember } from './revocation.ts'
@@ -77,11 +77,25 @@ type Source = {
   make: () => Promise<KeyPair>
 }
 
+/** Whether an earlier machine with the name of this host had the same certificate, from `pki.from`. */
+const isInherited = async (host: Host, pem: string): Promise<boolean> => {
+  const { cluster } = host
+  if (!cluster.pki.from || (await host.text(certificateRecord[host.role]))) return false
+  const texts = await onAll(reachable(cluster.members), member => member.text(certificateRecord.member))
+  return [...texts.flatMap(text => parseRecord(text)), ...localRecord(cluster)].some(
+    ({ name, serial, isUnconfirmed }) =>
+      name === host.name && serial === inspectCertificate(pem)!.serial && !isUnconfirmed,
+  )
+}
+
 /** Records the certificate before its upload. A host that hides it then cannot keep it from being revoked. */
 const recorded = (host: Host, { why, make }: Source): Source => ({
   why,
   make: async () => {
     const made = await make()
+    // Under its own name, the new machine would be the only owner of a certificate that the old machine still has.
+    if (await isInherited(host, made.certificate))
+      recordUnconfirmed(host.cluster, { ...host, name: `${host.name}-machine` }, made.certificate)
     recordUnconfirmed(host.cluster, host, made.certificate)
     return made
   },

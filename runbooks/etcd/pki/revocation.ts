@@ -72,31 +72,46 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
 /** Written by `close_connections`. Contains `restart` if the kernel cannot close connections. */
 const CLOSED_MARKER = '/run/etcd-runbooks/connections-closed'
 
+const modified = async (host: Host, path: string) => (await host.file(path))?.modified ?? 0
+
+const readConnections = (host: Host) =>
+  gather({
+    written: modified(host, revokedFile),
+    closed: modified(host, CLOSED_MARKER),
+    started: modified(host, startedLink),
+    marker: host.text(CLOSED_MARKER),
+    service: host.unit(UNIT),
+  })
+
 /** etcd checks the CRL only during a handshake. So connections that are older than the CRL must be closed. */
 const noOlderConnections =
   (crl: Resource): Resource =>
   async host => {
-    const modified = async (path: string) => (await host.file(path))?.modified ?? 0
-    const { willChange, written, closed, started, marker, service } = await gather({
-      willChange: crl(host),
-      written: modified(revokedFile),
-      closed: modified(CLOSED_MARKER),
-      started: modified(startedLink),
-      marker: host.text(CLOSED_MARKER),
-      service: host.unit(UNIT),
-    })
-    if (service.MainPID === '0' && !willChange) return
-    const resource = 'client connections'
-    if (willChange || written >= Math.max(started, closed)) {
-      const [endpoint] = await advertisedEndpoints(host, ['client'])
-      const script = sh`close_connections ${CLOSED_MARKER} ${endpoint?.port ?? host.cluster.etcd.clientPort}`
-      return { resource, how: 'close all; clients that are not revoked reconnect', script }
+    const [willChange, { written, closed, started, service }] = await Promise.all([
+      crl(host),
+      readConnections(host),
+    ])
+    if (!willChange && (service.MainPID === '0' || written < Math.max(started, closed))) return
+    const [endpoint] = await advertisedEndpoints(host, ['client'])
+    return {
+      resource: 'client connections',
+      how: 'close all; clients that are not revoked reconnect',
+      script: sh`close_connections ${CLOSED_MARKER} ${endpoint?.port ?? host.cluster.etcd.clientPort}`,
     }
-    if (written >= started && marker?.trim() === 'restart')
-      return { resource, how: 'restart: the kernel cannot close connections', restarts: true }
   }
 
-/** Revokes these serial numbers on a member, and closes its client connections. Use it with `rolling`. */
+/** A member restarts if its kernel could not close the connections. */
+export const restartIfStillConnected: Resource = async host => {
+  const { closed, started, marker, service } = await readConnections(host)
+  if (service.MainPID === '0' || closed < started || marker?.trim() !== 'restart') return
+  return {
+    resource: 'client connections',
+    how: 'restart: the kernel cannot close connections',
+    restarts: true,
+  }
+}
+
+/** Revokes these serial numbers on a member, and closes its client connections. */
 export const revokeSerials = (serials: string[]): Resource[] => {
   const crl: Resource = host => revocationList(host, serials)
   return [crl, noOlderConnections(crl)]

@@ -5,9 +5,10 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { certificateRecord } from '../inventory/paths.ts'
-import { CA_KINDS, type CaKind, hasProvidedCertificates, isExternalCa } from './ca.ts'
+import { CA_KINDS, type CaKind, isExternalCa } from './ca.ts'
 import { inspectCertificate, splitPem } from './certificate.ts'
 import { installedCertificates } from './host-certificates.ts'
 import {
@@ -80,10 +81,15 @@ export const readSerialRecord = async (cluster: Cluster, leaving: Host[] = []): 
   const sizes = recorded.map(({ length }) => length)
   if (mergeRecords(recorded.flat()).length > MAX_ENTRIES)
     throw tooLong(members[sizes.indexOf(Math.max(...sizes))]!)
-  const ofHosts = recorded.flat().filter(({ kind, isRetired }) => kind !== 'client' && !isRetired)
-  return mergeRecords([...ofHosts, ...found.flat(), ...localRecord(cluster)]).filter(
-    ({ kind }) => kind !== 'ca',
+  const ofHosts = recorded
+    .flat()
+    .map(one => (one.kind === 'member' ? { ...one, isRetired: false } : one))
+    .filter(({ kind, isRetired }) => kind !== 'client' && !isRetired)
+  // A staging copy can share the PKI directory. So only the members' own record confirms a member's certificate.
+  const local = (attempt(() => localRecord(cluster)) ?? []).map(one =>
+    one.kind === 'member' ? { ...one, isUnconfirmed: true } : one,
   )
+  return mergeRecords([...ofHosts, ...found.flat(), ...local]).filter(({ kind }) => kind !== 'ca')
 }
 
 /** The CAs that the inventory and the PKI directory have now. */
@@ -112,8 +118,13 @@ export const recordCertificateSerials = async (
   const cas = retiredCas(cluster)
   const all = mergeRecords([...(await readSerialRecord(cluster, leaving)), ...planned])
   const shared = all.filter(({ kind }) => kind !== 'member')
-  // A staging copy can share this directory. So only the members' own record confirms a member's certificate.
-  const signed = localRecord(cluster).filter(({ kind }) => kind === 'member')
+  // If all machines are lost, only this directory knows which certificates they had.
+  const installed = new Set(
+    all.flatMap(({ name, serial, isUnconfirmed }) => (isUnconfirmed ? [] : `${name} ${serial}`)),
+  )
+  const signed = localRecord(cluster)
+    .filter(({ kind }) => kind === 'member')
+    .map(one => (installed.has(`${one.name} ${one.serial}`) ? { ...one, isUnconfirmed: false } : one))
   if (!options.dryRun) writeLocalRecord(cluster, [...shared, ...signed, ...currentCas(cluster), ...cas])
 
   await ensure('Record the serial numbers on every host', reachable(hosts), async host => {
@@ -128,28 +139,4 @@ export const recordCertificateSerials = async (
       ? [file(path, `${HEADER}\n${formatRecord(entries)}`, { hideDiff: true })]
       : []
   })
-}
-
-/** etcd compares serial numbers without the issuer. A shorter number could also belong to a client of another CA. */
-const UNIQUE_DIGITS = 14
-
-/**
- * Recorded certificates of this kind that no host and no client has now. `mayReturn` names machines that keep theirs.
- * An unconfirmed certificate counts once its machine is gone, so a killed renewal causes no revocation.
- */
-export const unusedCertificates = async (cluster: Cluster, kind: Recorded['kind'], mayReturn: string[]) => {
-  // A load balancer cannot save a member's certificate from revocation. Only pki.from can give it the same certificate.
-  const users =
-    kind === 'member' && !hasProvidedCertificates(cluster, 'client') ? cluster.members : hostsOf(cluster)
-  const [all, inUse] = await Promise.all([readSerialRecord(cluster), onAll(users, serialsOf)])
-  const reserved = all.filter(one => one.kind === 'client' || mayReturn.includes(one.name))
-  const kept = new Set([...inUse.flat(), ...reserved.map(({ serial }) => serial)])
-  const unused = all.filter(
-    one => one.kind === kind && !kept.has(one.serial) && one.serial.length >= UNIQUE_DIGITS,
-  )
-  const withConfirmed = new Set(unused.flatMap(({ name, isUnconfirmed }) => (isUnconfirmed ? [] : name)))
-  const isGone = (name: string) =>
-    withConfirmed.has(name) ||
-    (kind === 'load-balancer' && !cluster.loadBalancers.some(host => host.name === name))
-  return unused.filter(({ name }) => isGone(name))
 }

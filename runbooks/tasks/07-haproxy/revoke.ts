@@ -1,24 +1,20 @@
 import { warning } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { listed } from '../../../lib/util/text.ts'
+import { inspect } from '../../etcd/cluster/state.ts'
+import { isRevocable, unownedCertificates } from '../../etcd/health/unowned-certificates.ts'
+import { notRevocable, ownersOf } from '../../etcd/health/unowned-credentials.ts'
 import { asRetired, retire } from '../../etcd/pki/local-record.ts'
-import { revokeSerials } from '../../etcd/pki/revocation.ts'
-import {
-  readSerialRecord,
-  recordCertificateSerials,
-  unusedCertificates,
-} from '../../etcd/pki/serial-record.ts'
-import { etcdService } from '../../etcd/service/restart.ts'
+import { recordCertificateSerials } from '../../etcd/pki/serial-record.ts'
+import { revoke } from '../../etcd/service/revoke.ts'
 
 /** The --yes of an upgrade or a rotation does not agree to a revocation. */
 const mayRevoke = ({ name, isIncluded }: Run) => !isIncluded || name === 'all'
 
 /** The certificates of load balancers that were removed from the inventory, or whose machine was replaced. */
 export async function formerLoadBalancers(run: Run) {
-  const { cluster } = run
-  const mayReturn = cluster.loadBalancers.filter(host => host.unreachable).map(({ name }) => name)
-  return mayRevoke(run) ? unusedCertificates(cluster, 'load-balancer', mayReturn) : []
+  const all = mayRevoke(run) ? await unownedCertificates(await inspect(run.cluster)) : []
+  return all.filter(({ kind }) => kind === 'load-balancer')
 }
 
 /** The inventory no longer has the address of the machine, so no runbook can log in there. */
@@ -34,24 +30,14 @@ const stillRunning = (owners: string) =>
 
 /** Without authentication, the certificate for health checks has full access. */
 export async function revokeRemovedLoadBalancers(run: Run) {
-  const { cluster, members, agree, changeLocally, rolling, report } = run
-  if (!mayRevoke(run)) return
-  const [former, all] = await Promise.all([formerLoadBalancers(run), readSerialRecord(cluster)])
-  const covered = [...former, ...cluster.loadBalancers].map(({ name }) => name)
-  const kept = all.filter(
-    one => one.kind === 'load-balancer' && !one.isRetired && !covered.includes(one.name),
-  )
-  await report(
-    kept.map(({ name }) =>
-      warning(`The certificate of the old ${name} stays valid: it is shared, or its serial number is short`, {
-        next: 'follow “Machines that leave” in docs/certificates.md',
-      }),
-    ),
-  )
+  const { cluster, members, agree, changeLocally, report } = run
+  const all = await formerLoadBalancers(run)
+  await report(notRevocable(all))
+  const former = all.filter(isRevocable)
   if (!former.length || !members.length) return
 
   const due = former.filter(({ isRetired }) => !isRetired)
-  const owners = listed([...new Set(due.map(({ name }) => name))])
+  const owners = ownersOf(due)
   if (due.length) {
     await agree(
       `The old ${owners} can no longer serve clients, and all clients reconnect once. Revoke the certificates?`,
@@ -59,7 +45,10 @@ export async function revokeRemovedLoadBalancers(run: Run) {
     await changeLocally(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due))
     await report(stillRunning(owners))
   }
-  const revoked = () => revokeSerials(former.map(({ serial }) => serial))
-  await rolling('Revoke the certificates of former load balancers', members, revoked, etcdService(run))
+  await revoke(
+    run,
+    'Revoke the certificates of former load balancers',
+    former.map(({ serial }) => serial),
+  )
   await recordCertificateSerials(run, { planned: due.map(asRetired) })
 }

@@ -1,38 +1,27 @@
-import { except, type Host } from '../../../lib/steps/host.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import { ofAnotherCluster } from '../../etcd/cluster/identity.ts'
-import { listEntry } from '../../etcd/cluster/member-list.ts'
-import { type ClusterState, serving } from '../../etcd/cluster/state.ts'
+import type { ClusterState } from '../../etcd/cluster/state.ts'
+import { isRevocable } from '../../etcd/health/unowned-certificates.ts'
 import { unitFile } from '../../etcd/inventory/paths.ts'
 import type { Recorded } from '../../etcd/pki/local-record.ts'
 import { revokedOnMembers } from '../../etcd/pki/revocation.ts'
-import { readSerialRecord, serialsOf, unusedCertificates } from '../../etcd/pki/serial-record.ts'
+import { readSerialRecord, serialsOf } from '../../etcd/pki/serial-record.ts'
+import { ofFormerMembers } from '../../etcd/service/revoke.ts'
 
 // Machines that left the cluster or were replaced, and the certificates that they still have.
 
-/** Certificates that only former machines have. A machine counts as replaced once its successor serves, or if `gone` names it. */
-export const formerCertificates = async (
-  state: ClusterState,
-  gone: { name: string }[] = [],
-): Promise<(Recorded & { isRevoked: boolean })[]> => {
-  const [list] = state.lists
-  if (!list) return []
-  const settled = [...serving(state).filter(member => listEntry(member)), ...gone]
-  const mayReturn = except([...list.members, ...state.members], settled).map(({ name }) => name)
-  const [unused, revoked] = await Promise.all([
-    unusedCertificates(state, 'member', mayReturn),
-    revokedOnMembers(state),
-  ])
-  return unused.map(certificate => ({ ...certificate, isRevoked: revoked.includes(certificate.serial) }))
-}
-
 /** Members that an interrupted run removed. Revocation is the last step, so their hosts may not be retired yet. */
 export const halfRetired = async (state: ClusterState): Promise<Recorded[]> => {
-  const due = (await formerCertificates(state)).filter(
-    ({ name, address, isRevoked, isUnconfirmed }) =>
-      !isRevoked &&
-      !isUnconfirmed &&
-      !state.members.some(host => host.name === name || host.address === address),
-  )
+  const [former, revoked] = await Promise.all([ofFormerMembers({ cluster: state }), revokedOnMembers(state)])
+  const due = former
+    .filter(isRevocable)
+    .filter(
+      ({ name, address, serial, isUnconfirmed, isRetired }) =>
+        !revoked.includes(serial) &&
+        !isUnconfirmed &&
+        !isRetired &&
+        !state.members.some(host => host.name === name || host.address === address),
+    )
   return [...new Map(due.map(one => [one.name, one])).values()]
 }
 

@@ -1,18 +1,22 @@
 import { notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { except, type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { listed } from '../../../lib/util/text.ts'
+import { count, listed } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { hasNewPeerAddress, listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { type ClusterState, inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
+import type { Planned, UnownedCertificate } from '../../etcd/health/unowned-certificates.ts'
+import { notRevocable, ownersOf } from '../../etcd/health/unowned-credentials.ts'
 import type { HostSpec } from '../../etcd/inventory/cluster.ts'
 import { backupTimer, UNIT } from '../../etcd/inventory/paths.ts'
-import { CA_KINDS, hasProvidedCertificates, isExternalCa } from '../../etcd/pki/ca.ts'
-import { readSerialRecord, serialsOf } from '../../etcd/pki/serial-record.ts'
+import { CA_KINDS, isExternalCa } from '../../etcd/pki/ca.ts'
+import { readSerialRecord } from '../../etcd/pki/serial-record.ts'
+import { dueForRevocation, ofFormerMembers } from '../../etcd/service/revoke.ts'
 import { reasonToJoin } from './joining.ts'
 import { isRemoved } from './leaving.ts'
+import { changingMembers } from './retire.ts'
 
 const NONE = '–'
 
@@ -44,12 +48,39 @@ export const showPlan = async ({ cluster, members, table }: Run, leaving: HostSp
     table({ columns: ['member', 'now', 'wanted', 'what happens'], rows })
 }
 
-/** Shows what happens to the machines that leave, and to their certificates. Returns the names to revoke. */
-export const showRetirement = async ({ cluster, report }: Run, leaving: Host[]): Promise<string[]> => {
+/** Shows what happens to the machines that leave, and to their certificates. Returns the certificates to revoke. */
+export const showRetirement = async (run: Run, leaving: Host[]) => {
+  const state = await inspect(run.cluster)
+  await run.report(leaving.map(cannotRetire))
+  const stillMembers = leaving.filter(host => !isRemoved(state, host))
+  const planned = { gone: await changingMembers(run), leaving: stillMembers }
+  return showRevocation(run, await ofFormerMembers(run, planned), planned)
+}
+
+/** Announces the revocation of `former`, and warns about what it cannot cover. Returns the certificates to revoke. */
+export const showRevocation = async (
+  { cluster, report }: Run,
+  former: UnownedCertificate[],
+  planned: Planned,
+) => {
   const state = await inspect(cluster)
-  const { going, known } = await certificateOwners(state, leaving)
-  await report(leaving.map(cannotRetire), revocationNotes(state, going, known))
-  return going.filter(name => known.includes(name))
+  const due = dueForRevocation(former)
+  const owners = ownersOf(due)
+  const total = count(new Set(due.map(({ serial }) => serial)).size, 'certificate')
+  await report(
+    due.length > 0 &&
+      notice(`${total} of the old ${owners} will be revoked. All clients then reconnect once.`),
+    notRevocable(former),
+    neverRecorded(state, planned),
+    Boolean(due.length && state.etcd.config['peer-crl-file']) &&
+      warning(
+        `The peer certificates of ${owners} stay valid, because etcd.config sets its own peer-crl-file.`,
+        {
+          next: 'add them to that file on every member',
+        },
+      ),
+  )
+  return due
 }
 
 const addressOf = ({ peerUrls: [url = ''] }: ListedMember) => url.replace(/^https?:\/\/|:\d+$/g, '')
@@ -84,43 +115,20 @@ const replaceCas = (state: ClusterState) => {
 const usesTls = ({ peerUrls, clientUrls }: ListedMember) =>
   [...peerUrls, ...clientUrls].some(url => url.startsWith('https:'))
 
-/** The members whose machines are `going`, and the members whose serial numbers are `known`. */
-const certificateOwners = async (state: ClusterState, leaving: Host[]) => {
-  const stillMembers = leaving.filter(host => !isRemoved(state, host))
-  const known = (await readSerialRecord(state, stillMembers)).flatMap(({ kind, name, isUnconfirmed }) =>
-    kind === 'member' && !isUnconfirmed ? name : [],
+/** Warns about the machines that go, and whose serial numbers are unknown. */
+const neverRecorded = async (state: ClusterState, { gone = [], leaving }: Planned) => {
+  const known = (await readSerialRecord(state, leaving)).filter(
+    ({ kind, isUnconfirmed }) => kind === 'member' && !isUnconfirmed,
   )
-  const replaced = await hostsWhere(
-    reachable(state.members),
-    async member => listEntry(member)?.name && !(await serialsOf(member)).length,
-  )
-  const going = [...unlistedMembers(state), ...replaced.map(member => listEntry(member)!)]
-    .filter(entry => known.includes(entry.name) || usesTls(entry))
-    .flatMap(({ name }) => name || [])
-  return { going, known }
-}
-
-/** Announces the revocation, and warns about certificates that it cannot cover. */
-const revocationNotes = (state: ClusterState, going: string[], known: string[]) => {
-  if (!going.length || !known.length) return
-  return [
-    going.map(name =>
-      known.includes(name)
-        ? notice(`The certificates of the old ${name} will be revoked. All clients then reconnect once.`)
-        : warning(
-            `The certificates of the old ${name} were never recorded. They stay valid until the CAs are replaced.`,
-            { next: replaceCas(state) },
-          ),
-    ),
-    CA_KINDS.some(kind => hasProvidedCertificates(state, kind)) &&
+  if (!known.length) return
+  return except(state.lists[0]?.members ?? [], known)
+    .filter(entry => entry.name && usesTls(entry) && gone.some(({ name }) => name === entry.name))
+    .map(({ name }) =>
       warning(
-        `Certificates of ${listed(going)} from pki.from stay valid if another host uses them or their serial number is short.`,
-        { next: 'follow "Machines that leave" in docs/certificates.md' },
+        `The certificates of the old ${name} were never recorded. They stay valid until the CAs are replaced.`,
+        {
+          next: replaceCas(state),
+        },
       ),
-    Boolean(state.etcd.config['peer-crl-file']) &&
-      warning(
-        `The peer certificates of ${listed(going)} stay valid, because etcd.config sets its own peer-crl-file.`,
-        { next: 'add them to that file on every member' },
-      ),
-  ]
+    )
 }

@@ -37,7 +37,6 @@ import { revocationList } from '../../etcd/pki/revocation.ts'
 import { readCaFiles, signingCaNotLoaded } from '../../etcd/pki/trusted-cas.ts'
 import { oldDataPath } from '../../etcd/service/replace-data.ts'
 import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
-import { formerCertificates } from './former-machines.ts'
 import { servingPeers } from './joining.ts'
 
 // --replace relies on no file of the replaced member. These steps make its machine ready for the usual join.
@@ -83,7 +82,7 @@ export async function useRunningSettings({ cluster }: Run, hosts: Host[]) {
 }
 
 /** The effects of the replacement, for the question. */
-export async function effectsOf(hosts: Host[]): Promise<string> {
+export async function effectsOf(hosts: Host[], revokes: boolean): Promise<string> {
   const peers = await peersOf(hosts)
   const { version } = hosts[0]!.cluster.etcd
   const effects = await onAll(await inspectMembers(hosts), async member => {
@@ -97,7 +96,8 @@ export async function effectsOf(hosts: Host[]): Promise<string> {
       (await isAheadOfLeader(member)) && `The writes that only ${name} has are discarded.`,
     ]
   })
-  return `${effects.flat().filter(Boolean).join(' ')} Until the join is finished, the cluster depends on ${names(peers)}.`
+  const revocation = revokes && 'The old certificates are revoked, and all clients reconnect once.'
+  return `${[...effects.flat(), revocation].filter(Boolean).join(' ')} Until the join is finished, the cluster depends on ${names(peers)}.`
 }
 
 const hasWorkingCertificates = async (host: Host) => {
@@ -190,7 +190,7 @@ export async function resetMachine(run: Run, host: Host, marker: Marker, recheck
 }
 
 /** Installs the wrapper and the backups again, if the machine has lost them. */
-export async function restoreTools({ cluster, ensure, include, suggest }: Run, hosts: Host[]) {
+export async function restoreTools({ cluster, ensure, include }: Run, hosts: Host[]) {
   const peers = await peersOf(hosts)
   const without = async (path: string) =>
     (await hostsWhere(peers, peer => peer.file(path))).length
@@ -199,6 +199,4 @@ export async function restoreTools({ cluster, ensure, include, suggest }: Run, h
   await ensure('Install the etcdctls wrapper', await without(paths.wrapperFile(cluster)), etcdctls)
   const withoutBackups = await without(paths.backupScript(cluster))
   if (withoutBackups.length) await include(backup, undefined, withoutBackups)
-  if ((await formerCertificates(await inspect(cluster))).some(({ isRevoked }) => !isRevoked))
-    suggest(['revoke the certificates that no member has any more:', runbookCommand('11-members')])
 }

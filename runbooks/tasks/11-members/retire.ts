@@ -3,18 +3,16 @@ import { compare, scriptOf } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
-import { listed } from '../../../lib/util/text.ts'
 import { noCopyService } from '../../etcd/backup/restic/service.ts'
 import { noMetrics } from '../../etcd/backup/service.ts'
 import { markAsLeft } from '../../etcd/cluster/former-members.ts'
 import { timestampFor } from '../../etcd/cluster/marker.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { inspect, inspectMembers, type Member } from '../../etcd/cluster/state.ts'
+import type { UnownedCertificate } from '../../etcd/health/unowned-certificates.ts'
 import { dataDirectory } from '../../etcd/inventory/paths.ts'
-import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { oldDataPath, PAUSE_BACKUPS, renameData, stopMember } from '../../etcd/service/replace-data.ts'
-import { etcdService } from '../../etcd/service/restart.ts'
-import { formerCertificates } from './former-machines.ts'
+import { ofFormerMembers, revokeFormerMembers } from '../../etcd/service/revoke.ts'
 import { joiningMembers } from './joining.ts'
 import { cannotRemove, isRemoved } from './leaving.ts'
 
@@ -52,28 +50,16 @@ export async function retireMachines({ options, change, report }: Run, removed: 
   await change('Stop etcd and rename the data of removed members', removed, retire)
 }
 
-/** Asks before the old machines of these members lose their certificates. */
-export async function confirmRevocation({ agree }: Run, owners: string[]) {
-  if (owners.length)
-    await agree(
-      `All clients reconnect once, and copies of these certificates stop working. Revoke the certificates of the old ${listed(owners)}?`,
-    )
+/** The members that this run removes, and the members that join again. */
+export async function changingMembers({ cluster, members }: Run) {
+  return [...unlistedMembers(await inspect(cluster)), ...(await joiningMembers(members))]
 }
 
-/** Revokes the certificates of removed and replaced machines. It asks only for names that are not `agreed` yet. */
-export async function revokeCertificates(run: Run, agreed: string[]) {
-  const state = await inspect(run.cluster)
+/** Revokes the certificates of removed and replaced machines, and of joins that were given up. */
+export async function revokeCertificates(run: Run, agreed: UnownedCertificate[], leaving: Host[] = []) {
   // A dry run has removed and replaced no member.
-  const gone = run.options.dryRun ? [...unlistedMembers(state), ...(await joiningMembers(run.members))] : []
-  const former = await formerCertificates(state, gone)
-  if (!former.length) return
-  const owners = [...new Set(former.filter(({ isRevoked }) => !isRevoked).map(({ name }) => name))]
-  await confirmRevocation(
-    run,
-    owners.filter(name => !agreed.includes(name)),
-  )
-  const revoked = () => revokeSerials(former.map(({ serial }) => serial))
-  await run.rolling('Revoke the certificates of former machines', run.members, revoked, etcdService(run))
+  const planned = run.options.dryRun ? { gone: await changingMembers(run), leaving } : {}
+  await revokeFormerMembers(run, await ofFormerMembers(run, planned), agreed)
 }
 
 /** Whether the unit starts at boot. */

@@ -4,7 +4,6 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
 import {
   clientFolders,
-  clientNames,
   describeAccess,
   type Permission,
   permissionsFor,
@@ -14,22 +13,22 @@ import {
   usesGateway,
 } from '../../etcd/clients/access.ts'
 import { addUser, isPasswordRejected, resetPassword } from '../../etcd/clients/passwords.ts'
-import { adminUsers, readUsersAndRoles } from '../../etcd/clients/users.ts'
+import { adminUsers, readUsersAndRoles, unlistedUsers } from '../../etcd/clients/users.ts'
 import type { Access } from '../../etcd/inventory/cluster.ts'
 import { ADMIN_USER } from '../../etcd/pki/profiles.ts'
 
 /**
- * The users and roles of the inventory, as resources for `ensure`. Users of revoked clients are deleted.
+ * The users and roles of the inventory, as resources for `ensure`. The users of former clients and of `alsoDeleted` are deleted.
  * Admins keep full access, even if the inventory lists or drops a client with the same name.
  */
-export async function allUsers(member: Host, alsoRevoked: string[] = []): Promise<Resource[]> {
+export async function allUsers(member: Host, alsoDeleted: string[] = []): Promise<Resource[]> {
   const admins = await adminUsers(member)
   const clients = Object.entries(member.cluster.access ?? {})
   return [
     ...(clients.length ? admins.map(name => user(name, { all: true, read: [], write: [] })) : []),
     ...clients.filter(([name]) => !admins.includes(name)).map(([name, access]) => user(name, access)),
-    ...[...revokedClients(member.cluster), ...alsoRevoked]
-      .filter(name => !admins.includes(name))
+    ...[...formerClients(member), ...alsoDeleted]
+      .filter(name => !admins.includes(name) && !member.cluster.unmanagedUsers.includes(name))
       .map(deletedUser),
   ]
 }
@@ -53,12 +52,14 @@ export async function recreateUsers(member: Host): Promise<Script[]> {
   ]
 }
 
-/** The users that these runbooks did not create. */
-export async function unmanagedUsers(member: Host): Promise<string[]> {
-  const { cluster } = member
-  const [admins, { users }] = await Promise.all([adminUsers(member), readUsersAndRoles(member)])
-  const managed = [...admins, ...clientNames(cluster), ...removedClients(cluster), ...revokedClients(cluster)]
-  return [...users.keys()].filter(name => !managed.includes(name))
+/** The users that these runbooks did not create, and that the inventory does not list. */
+export async function usersWithoutOwner(member: Host): Promise<string[]> {
+  const former = formerClients(member)
+  return (await unlistedUsers(member)).filter(name => !former.includes(name))
+}
+
+function formerClients({ cluster }: Host): string[] {
+  return [...new Set([...removedClients(cluster), ...revokedClients(cluster)])]
 }
 
 function user(name: string, access: Access): Resource {
@@ -96,8 +97,9 @@ function deletedUser(name: string): Resource {
   return async member => {
     const { users, roles } = await readUsersAndRoles(member)
     const commands: Script[] = []
-    if (users.has(name)) commands.push(sh`etcdctl user delete ${name}`)
-    if (roles.has(name)) commands.push(sh`etcdctl role delete ${name}`)
+    if (users.has(name)) commands.push(sh`etcdctl user delete -- ${name}`)
+    if (roles.has(name) && formerClients(member).includes(name))
+      commands.push(sh`etcdctl role delete ${name}`)
     if (!commands.length) return
     return { resource: `user ${name}`, how: 'remove', script: sh`${commands}` }
   }

@@ -1,12 +1,38 @@
 import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { clientNames, recordedClients, removedWithAccess } from '../../etcd/clients/access.ts'
+import { clientNames, recordedClients } from '../../etcd/clients/access.ts'
 import { clusterHasAuth, missingAuth } from '../../etcd/clients/users.ts'
+import { unownedCredentials } from '../../etcd/health/unowned-credentials.ts'
+import { ofFormerMembers, revokeFormerMembers } from '../../etcd/service/revoke.ts'
 
 /** Whether all.ts includes 13-client-access. The operator sets up the first clients with that runbook. */
 export const managesClients = async (cluster: Cluster): Promise<boolean> =>
-  (cluster.access ? recordedClients(cluster) : await removedWithAccess(cluster)).length > 0
+  (cluster.access && recordedClients(cluster).length > 0) ||
+  (await unownedCredentials(cluster)).some(({ kind }) => kind === 'removed-client')
+
+/** A member that has left is for 11-members: its certificates show that its machine must still be stopped. */
+export async function revokeReplacedMachines(run: Run) {
+  const isListed = (name: string) => run.cluster.members.some(member => member.name === name)
+  const former = await ofFormerMembers(run)
+  await revokeFormerMembers(
+    run,
+    former.filter(({ name, isUnconfirmed }) => isUnconfirmed || isListed(name)),
+  )
+}
+
+/** The first credential that all.ts has not revoked, as a refusal. All further problems are warnings. */
+export async function checkOwners({ cluster, check, report }: Run) {
+  const problems = await unownedCredentials(cluster)
+  const first = problems.find(({ level }) => level === 'fail')
+  await report(problems.filter(problem => problem !== first))
+  const state = 'all.ts applies the rest of the inventory'
+  await check(
+    'Check that every credential has an owner',
+    first ? refused(first.message, { ...first.details, state }) : false,
+  )
+}
 
 /** The parts of `access` and `authentication` that all.ts never applies. */
 export const accessNotApplied = async (cluster: Cluster): Promise<Problem | undefined> => {

@@ -8,12 +8,12 @@ import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { backupsOn } from '../../etcd/backup/manifest.ts'
 import { copyServiceResources, lastCopyOf, noCopyService } from '../../etcd/backup/restic/service.ts'
 import { noOldMetrics } from '../../etcd/backup/service.ts'
-import { missingAuth } from '../../etcd/clients/users.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
 import { noAutomaticRestart } from '../../etcd/config/needrestart.ts'
 import { findingsOn } from '../../etcd/health/preflight/findings.ts'
+import { unownedCredentials } from '../../etcd/health/unowned-credentials.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { readDrains } from '../../etcd/network/drain.ts'
@@ -36,7 +36,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
     ...members.map(readCopyService),
     ...members.map(noOldMetrics),
     missingCopyProgram(members),
-    missingAuth(cluster),
+    unownedCredentials(cluster),
     inspect(cluster).then(state =>
       Promise.all([
         findingsOn([...state.members, ...loadBalancers], { dryRun: true }),

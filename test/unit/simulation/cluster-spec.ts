@@ -24,6 +24,7 @@ export const cluster = (
 ): ClusterSpec => ({
   name: 'demo',
   authentication: true,
+  unmanagedUsers: [],
   members,
   loadBalancers: [],
   etcd: {

@@ -1,5 +1,5 @@
 import { type Advice, type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
-import { listed, listedFew, names } from '../../../../lib/util/text.ts'
+import { listed, names } from '../../../../lib/util/text.ts'
 import { renamedCluster } from '../../cluster/identity.ts'
 import { UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
@@ -119,21 +119,14 @@ export function* authentication({ missingAuth, hasAuth }: ClusterReading): Findi
   if (missingAuth) yield level(missingAuth.kind!, missingAuth.message, missingAuth.details.next)
 }
 
-/** Removing a client from the inventory does not revoke it. Next to an old PKI directory, the inventory is probably old too. */
-export function* unrevokedClients({ removedClients, outdatedPki }: ClusterReading): Findings {
-  const level = outdatedPki ? warn : fail
-  if (removedClients.length)
-    yield level(
-      'removed-client',
-      `${listedFew(removedClients)} can still connect, although the inventory lists no such client`,
-      ['if your inventory is current, revoke the certificates:', runbookCommand('13-client-access')],
-    )
-}
-
-/** Without the record of a serving member, every former member could look like a join that was given up. */
-export function* unrevokedJoins({ state, abandonedJoins }: ClusterReading): Findings {
-  if (!serving(state).length) return
-  for (const { message, details } of abandonedJoins) yield warn('abandoned-join', message, details.next)
+/** Access that the inventory does not give. Next to an old PKI directory, the inventory probably lacks a colleague's additions. */
+export function* unwantedAccess({ unowned, outdatedPki }: ClusterReading): Findings {
+  const uncertain = [
+    'credentials-unknown',
+    ...(outdatedPki ? ['removed-client', 'removed-load-balancer'] : []),
+  ]
+  for (const { kind = '', level, message, details } of unowned)
+    yield (level === 'fail' && !uncertain.includes(kind) ? fail : warn)(kind, message, details.next)
 }
 
 /** Runs that use this copy of the PKI directory would refuse. */

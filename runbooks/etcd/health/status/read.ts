@@ -8,7 +8,6 @@ import { isPkiCopyOutdated } from '../../backup/restic/pki.ts'
 import { lastCopyOf } from '../../backup/restic/service.ts'
 import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
-import { removedWithAccess } from '../../clients/access.ts'
 import { patroniWarnings } from '../../clients/patroni.ts'
 import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { plantedFiles, unsafeBackupDirectory, unsafeDirectories } from '../../cluster/directories.ts'
@@ -21,13 +20,13 @@ import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
 import { backends, configuredServers, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, virtualIpNotOnOneHost } from '../../network/virtual-ip.ts'
-import { abandonedJoins } from '../../pki/abandoned-joins.ts'
 import { outdatedCopyOfPki } from '../../pki/old-directory.ts'
 import { diagnose } from '../diagnose.ts'
 import { divergedMember } from '../hashes.ts'
 import { keptVersion, newerData, pendingUpgrade } from '../minor-version.ts'
 import { differentMembers } from '../other-members.ts'
 import { REFUSE_MS } from '../preflight/clock.ts'
+import { unownedCredentials } from '../unowned-credentials.ts'
 import { readCertificates } from './certificates.ts'
 import { readProtectedFiles } from './cis-benchmark.ts'
 import { machineFindings } from './machines.ts'
@@ -140,8 +139,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     isPkiCopyOutdated: attempt(() => isPkiCopyOutdated(cluster)),
     hasAuth: clusterHasAuth(cluster),
     missingAuth: missingAuth(cluster),
-    removedClients: removedWithAccess(cluster),
-    abandonedJoins: abandonedJoins(cluster),
+    unowned: unownedCredentials(cluster),
     backupPeriod: schedulePeriod(state.members),
     closedPorts: portFindings(state),
     virtualIpProblem: state.virtualAddress && virtualIpNotOnOneHost(state),

@@ -124,8 +124,10 @@ const cas: Check = ({ pki }, { error }) => {
     )
 }
 
-const clients: Check = ({ access = {} }, { keyError, warn }) => {
+const clients: Check = ({ access = {}, unmanagedUsers }, { keyError, warn }) => {
   for (const [name, client] of Object.entries(access)) {
+    if (unmanagedUsers.includes(name))
+      keyError(`access.${name} is also in unmanagedUsers. List the user only once`, `access.${name}`)
     const [first, second] = [...PROGRAMS, 'httpGateway' as const].filter(program => client[program])
     if (second)
       keyError(

@@ -201,6 +201,13 @@ const cluster = section({
     type: boolean,
     default: true,
   },
+  unmanagedUsers: {
+    about:
+      'etcd users that you manage by hand. The runbooks never change them. With authentication on, status and all.ts report each other user that is not under `access`. A change has no effect on a running cluster.',
+    type: list(text('a user name')),
+    default: [],
+    example: ['legacy-app'],
+  },
   monitoring: { about: 'Prometheus metrics. See 15-monitoring.', type: monitoring, default: {} },
   adminGroup: {
     about: 'Group that may use etcdctl with the admin certificate on members. Default: root only.',

@@ -48,7 +48,8 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
         if (option === '--interactive=false') passwords.set(name!, `${password}\n`)
       },
       close_connections: () => {},
-      etcdctl: (_, [kind, verb, name, ...more]) => {
+      etcdctl: (_, words) => {
+        const [kind, verb, name, ...more] = words.filter(word => word !== '--')
         if (kind !== 'move-leader') commands[`${kind} ${verb}`]!(name!, ...more)
       },
     },

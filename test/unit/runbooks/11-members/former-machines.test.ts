@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
-import { execSync } from 'node:child_process'
-import { rmSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { allProblems, type Problem, type Problems } from '../../../../lib/errors/problem.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import pki from '../../../../runbooks/05-pki.ts'
+import members from '../../../../runbooks/11-members.ts'
 import {
   certificateRecord,
   clientCaFile,
@@ -25,7 +25,6 @@ import {
 import { showRetirement } from '../../../../runbooks/tasks/11-members/plan.ts'
 import { clusterWith, entry } from '../../etcd/health/status/fixture.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
-import { remarkText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE_FUNCTIONS, type ShellFunctions } from '../../simulation/machine.ts'
 import { planOf } from '../../simulation/plan.ts'
@@ -207,7 +206,8 @@ test('an old member with plain http had no certificate, so no CA needs a replace
     const spec = { ...demo, members: demo.members.slice(0, 1) }
     const notes: Problem[] = []
     const report = async (...found: Problems[]) => void notes.push(...(await allProblems(found)))
-    await showRetirement({ cluster: await clusterWith({ etcd1: { list, texts } }, spec), report } as Run, [])
+    const found = await clusterWith({ etcd1: { list, texts } }, spec)
+    await showRetirement({ cluster: found, members: found.members, report } as Run, [])
     assert.equal(
       notes.some(({ message }) => message.includes('never recorded')),
       warns,
@@ -258,12 +258,13 @@ test('a machine of a staging copy with the same pki/ is not taken for a former m
   const { w } = await site(temporaryFolder())
   const staging = { kind: 'member', name: 'stage1', address: '10.9.9.9', serial: '4A'.repeat(16) } as const
   writeLocalRecord(w.cluster, [...localRecord(w.cluster), { ...staging, isUnconfirmed: true }])
-  assert.equal(await w.join(), 0)
+  await w.join()
   assert.ok(!w.logins.includes(staging.address))
+  assert.deepEqual(revokedLocally(w.cluster), [], 'the staging copy must keep accepting it')
 })
 
-test('the certificates of a join that was given up are named, until the printed command has retired them', async () => {
-  const { w } = await site(temporaryFolder())
+test('the certificates of a join that was given up are announced and revoked, but not those of a killed renewal', async () => {
+  const { w, revoked } = await site(temporaryFolder())
   const sent = { kind: 'member', address: '10.9.9.9', isUnconfirmed: true } as const
   const [givenUp, renewed] = ['4A'.repeat(16), '4B'.repeat(16)]
   writeLocalRecord(w.cluster, [
@@ -271,14 +272,57 @@ test('the certificates of a join that was given up are named, until the printed 
     { ...sent, name: 'etcd4', serial: givenUp },
     { ...sent, name: 'etcd1', serial: renewed },
   ])
-  const warnings = async () => {
-    w.events.length = 0
-    await w.join()
-    return w.events.flatMap(event => (event.event === 'warning' ? remarkText(event) : [])).join('\n')
-  }
-  const printed = await warnings()
-  assert.match(printed, /^etcd4 .*admin certificate.*13-client-access/ms)
-  execSync(printed.match(/^sed .*/gm)!.join('\n'))
-  assert.deepEqual(revokedLocally(w.cluster), [givenUp])
-  assert.doesNotMatch(await warnings(), /etcd4/)
+  await w.join()
+  assert.match(JSON.stringify(w.events), /1 certificate of the old etcd4 will be revoked/)
+  assert.deepEqual([revoked('etcd1'), await w.join()], [[givenUp], 0])
+})
+
+/** 11-members, which includes only 05-pki. */
+const withPki: typeof members = {
+  ...members,
+  script: run =>
+    members.script({
+      ...run,
+      include: async (...words) => (words[0].name === pki.name ? run.include(...words) : undefined),
+    }),
+}
+
+for (const [what, lose, total] of [
+  ['its disk', 'all', 3],
+  ['only its admin key', pair('client').key, 1],
+  ['nothing', '', 0],
+] as const)
+  test(`--replace revokes the lost certificates of a machine that has lost ${what}`, async () => {
+    const { w, serials, revoked } = await site(temporaryFolder())
+    const old = serials('etcd2')
+    if (lose === 'all') {
+      w.wipe('etcd2')
+      w.furnish(w.cluster.members[1]!, false)
+    } else w.machines.get('etcd2')!.files.delete(lose)
+    await w.run(withPki, ['--replace', 'etcd2'])
+    const lost = old.filter(serial => !serials('etcd2').includes(serial))
+    assert.deepEqual([lost.length, revoked('etcd1'), revoked('etcd2')], [total, lost, lost])
+    assert.deepEqual([w.asked.length, /certificates are revoked/.test(w.asked[0]!)], [1, total > 0])
+  })
+
+test('a key that other members share is reported as valid, and is revoked once they have other keys', async () => {
+  const { w, issue, serials, revoked } = await site(temporaryFolder())
+  const { certificate } = pair('client')
+  const shared = w.machines.get('etcd3')!.files.get(certificate)!
+  const { serial } = inspectCertificate(shared.text!)!
+  const from = temporaryFolder()
+  writeFileSync(join(from, 'admin.pem'), shared.text!)
+  const two = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
+  await w.run(run => showRetirement(run, []), [], { ...two, pki: { ...two.pki, from } })
+  assert.match(
+    JSON.stringify(w.events),
+    /2 certificates of the old etcd3 will be revoked.*stay valid.*admin.pem/,
+  )
+
+  // The other members had it as their admin certificate.
+  const old = serials('etcd3')
+  w.machines.get('etcd1')!.files.get(certificateRecord.member)!.text += `etcd1 10.0.0.11 ${serial} local\n`
+  await issue('etcd1')
+  await w.join(two)
+  assert.deepEqual(revoked('etcd1'), old)
 })

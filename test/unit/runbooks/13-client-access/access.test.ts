@@ -8,7 +8,7 @@ import pki from '../../../../runbooks/05-pki.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import { pair, revokedFile, startedLink } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
-import { revokeSerials } from '../../../../runbooks/etcd/pki/revocation.ts'
+import { restartIfStillConnected, revokeSerials } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { site, TEAMS } from '../../etcd/clients/site.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { asked } from '../../simulation/fake-members.ts'
@@ -168,7 +168,9 @@ test('old connections are closed once, by a restart if the kernel cannot close t
       [marker]: { modified: closed },
     }
     const answers = { files, texts: { [marker]: `${note}\n` } }
-    const [change] = await asked(cluster(), [answers], state => compare(state.members[0]!, revokeSerials([])))
+    const [change] = await asked(cluster(), [answers], state =>
+      compare(state.members[0]!, [...revokeSerials([]), restartIfStillConnected]),
+    )
     return change && [change.script !== undefined, change.restarts === true]
   }
   assert.equal(await due(5, 0), undefined)

@@ -276,6 +276,7 @@ export const ROWS: Row[] = [
     also: { 'access.app.write': '/a/' },
     ...ACCESS,
   }),
+  row('unmanagedUsers', ['legacy-app'], NO_EFFECT),
 
   row('monitoring.from', ['10.0.0.5'], {
     given: NFTABLES,

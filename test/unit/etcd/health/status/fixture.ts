@@ -103,6 +103,8 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
   const outputs = {
     'df -Pk': 'overlay 100 25 75 25% /',
     patroni_keys: 'complete',
+    auth_state: 'on',
+    users_and_roles: 'complete',
     ...etcdOutputs(host.name.slice(-1), own),
     ...own.outputs,
   }

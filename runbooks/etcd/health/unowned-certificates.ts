@@ -1,0 +1,131 @@
+import { gather } from '../../../lib/steps/facts.ts'
+import { except, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { clientNames } from '../clients/access.ts'
+import { listEntry } from '../cluster/member-list.ts'
+import { type ClusterState, serving } from '../cluster/state.ts'
+import { hostsOf } from '../inventory/cluster.ts'
+import { CA_KINDS, hasProvidedCertificates } from '../pki/ca.ts'
+import { inspectCertificate } from '../pki/certificate.ts'
+import { installedCertificates } from '../pki/host-certificates.ts'
+import { clientCertificates, localRecord, mergeRecords, REVOKED, type Recorded } from '../pki/local-record.ts'
+import { needOfClient } from '../pki/profiles.ts'
+import { clientPair, readProvidedCertificates } from '../pki/provided.ts'
+import { readCrls } from '../pki/revocation.ts'
+import { readSerialRecord, recordOn, serialsOf } from '../pki/serial-record.ts'
+
+// A certificate belongs to a client, or to the machine that got it. A new machine with the same name does not inherit it.
+// The record has no dates and no issuers. So only a revocation proves that a certificate no longer works.
+
+export type UnownedCertificate = Recorded & {
+  /** The CRL of a reachable member lacks it. */
+  isAccepted: boolean
+  /** Where the inventory still uses the same certificate, such as `certificates/admin.pem`. */
+  usedAs?: string
+}
+
+/** What a run is about to change, for its plan. */
+export type Planned = {
+  /** Members whose machines it removes or replaces. */
+  gone?: { name: string }[]
+  /** Hosts outside the inventory whose certificates it records first. */
+  leaving?: Host[]
+  /** Serial numbers that it retires. */
+  retired?: string[]
+}
+
+/** etcd compares serial numbers without the issuer. A shorter number could also belong to a client of another CA. */
+const UNIQUE_DIGITS = 14
+
+/** Whether a revocation cannot cut off anything that the inventory lists. */
+export const isRevocable = ({ kind, serial, isRetired, usedAs }: UnownedCertificate): boolean =>
+  !usedAs && (isRetired || kind === 'client' || serial.length >= UNIQUE_DIGITS)
+
+/** The hosts that cannot show their certificates now. A member counts as replaced once its successor serves. */
+const mayReturn = (state: ClusterState, gone: { name: string }[]): string[] => {
+  const settled = [...serving(state).filter(member => listEntry(member)), ...gone]
+  return [
+    ...except([...(state.lists[0]?.members ?? []), ...state.members], settled),
+    ...state.loadBalancers.filter(host => host.unreachable),
+  ].map(({ name }) => name)
+}
+
+/** The files of `pki.from` that the inventory needs. */
+const providedFiles = (state: ClusterState) => [
+  ...(attempt(() => readProvidedCertificates(state)?.pairs) ?? []),
+  ...clientNames(state).flatMap(name => attempt(() => clientPair(state, needOfClient(name))) ?? []),
+]
+
+/**
+ * The recorded certificates whose owner the inventory no longer has, and those that the operator has revoked.
+ * It also works with an old or missing PKI directory, from the records of the members.
+ * @throws Problem exit 5 if the members have recorded too many certificates
+ */
+export const unownedCertificates = async (
+  state: ClusterState,
+  { gone = [], leaving = [], retired = [] }: Planned = {},
+): Promise<UnownedCertificate[]> => {
+  const { record, onMembers, crls, machines } = await gather({
+    record: readSerialRecord(state, leaving),
+    onMembers: onAll(reachable(state.members), recordOn),
+    crls: readCrls(state),
+    machines: onAll(hostsOf(state), host =>
+      gather({ host, had: serialsOf(host), installed: installedCertificates(host) }),
+    ),
+  })
+  const away = mayReturn(state, gone)
+  const isProvided = CA_KINDS.some(kind => hasProvidedCertificates(state, kind))
+
+  const hasOwner = ({ kind, name, serial }: Recorded): boolean => {
+    if (kind === 'client') return clientNames(state).includes(name)
+    if (away.includes(name) || (kind === 'member' && !state.lists.length)) return true
+    // A load balancer keeps its certificate when it gets another name.
+    const mayBeRenamed = kind === 'load-balancer' && !isProvided
+    return machines.some(
+      ({ host, had }) =>
+        (host.name === name || (mayBeRenamed && host.role === 'loadBalancer')) && had.includes(serial),
+    )
+  }
+
+  const files = providedFiles(state).map(({ file }) => file)
+  const current = record.filter(one => !one.isRetired && (one.kind === 'client' || away.includes(one.name)))
+  const useOf = ({ kind, serial }: Recorded): string | undefined => {
+    const file = files.find(({ certificates }) => certificates[0]?.serialNumber === serial)
+    if (file) return file.shown
+    for (const { host, installed } of machines) {
+      // The run replaces a pair that it retires.
+      if (retired.includes(serial) && gone.some(({ name }) => name === host.name)) continue
+      // A host cannot save a certificate with more rights than its own. Only pki.from can give it such a certificate.
+      if (!isProvided && (kind === 'client' || (kind === 'member' && host.role !== kind))) continue
+      const use = Object.keys(installed).find(
+        use => inspectCertificate(installed[use] ?? '')?.serial === serial,
+      )
+      if (use) return `the ${use} certificate of ${host.name}`
+    }
+    const other = current.find(one => one.serial === serial && (one.kind === 'client' || kind !== 'client'))
+    return other && hasOwner(other) ? `a certificate of ${other.name}` : undefined
+  }
+
+  const known = new Set(record.map(({ serial }) => serial))
+  const unknownHere = onMembers.flat().filter(({ kind, serial }) => kind === 'client' && !known.has(serial))
+  const signedByHand = (attempt(() => clientCertificates(state, REVOKED)) ?? [])
+    .filter(({ serial }) => !known.has(serial))
+    .map(({ path, serial }): Recorded => ({ kind: 'client', name: path, serial, isRetired: true }))
+  const unowned = [...record, ...mergeRecords(unknownHere), ...signedByHand]
+    .filter(one => one.isRetired || retired.includes(one.serial) || !hasOwner(one))
+    .map(one => ({
+      ...one,
+      isAccepted: crls.length ? crls.some(crl => !crl.includes(one.serial)) : !one.isRetired,
+      usedAs: useOf(one),
+    }))
+    // Without pki.from, hosts share no certificate. So the record has only another name for the same machine.
+    .filter(({ usedAs, isRetired }) => isProvided || isRetired || !usedAs)
+
+  // A certificate that was never seen on a host counts once its machine is gone. So a killed renewal causes no revocation.
+  const seen = (attempt(() => localRecord(state)) ?? []).filter(({ isUnconfirmed }) => !isUnconfirmed)
+  const wasInstalled = (one: Recorded) =>
+    !one.isUnconfirmed || seen.some(({ serial }) => serial === one.serial)
+  const replaced = unowned.filter(one => wasInstalled(one) && one.isAccepted && !one.usedAs)
+  const remaining = except(hostsOf(state), replaced).map(({ name }) => name)
+  return unowned.filter(one => one.isRetired || wasInstalled(one) || !remaining.includes(one.name))
+}

@@ -1,0 +1,155 @@
+import { EXIT } from '../../../lib/errors/exit-codes.ts'
+import {
+  type Advice,
+  failed,
+  Problem,
+  paste,
+  refused,
+  runbookCommand,
+  warning,
+} from '../../../lib/errors/problem.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
+import { listedFew } from '../../../lib/util/text.ts'
+import { AUTH_UNKNOWN, describeUsers, isAuthEnabled, unlistedUsers, wantsAuth } from '../clients/users.ts'
+import { type ClusterState, inspect, serving } from '../cluster/state.ts'
+import { localRecord } from '../pki/local-record.ts'
+import { isRevocable, type UnownedCertificate, unownedCertificates } from './unowned-certificates.ts'
+
+// Certificates and users that still work, although the inventory has no owner for them. status and all.ts report them.
+
+const CLIENT_ACCESS = runbookCommand('13-client-access')
+const REVOKE_UNLISTED = runbookCommand('13-client-access', '--revoke-unlisted')
+const REVOKES = { member: runbookCommand('11-members'), 'load-balancer': runbookCommand('07-haproxy') }
+
+/** `etcd2 and etcd4` */
+export const ownersOf = (certificates: { name: string }[]): string =>
+  listedFew([...new Set(certificates.map(({ name }) => name))].sort(), 50)
+
+const problem = (kind: string, message: string, next: Advice) =>
+  refused(message, { kind, next, state: undefined })
+
+/** Why no run revokes these certificates automatically. A shared certificate is only a warning: it also has an owner. */
+export const notRevocable = (certificates: UnownedCertificate[]): Problem[] => {
+  const valid = certificates.filter(one => one.isAccepted && !isRevocable(one))
+  const short = valid.filter(({ usedAs }) => !usedAs)
+  const serials = listedFew([...new Set(short.map(({ serial }) => serial))], 50)
+  const shared = Object.entries(REVOKES).flatMap(([kind, revoke]) => {
+    const alike = valid.filter(one => one.kind === kind && one.usedAs)
+    if (!alike.length) return []
+    const uses = listedFew([...new Set(alike.map(({ usedAs }) => usedAs!))])
+    return warning(
+      `The old ${ownersOf(alike)} has keys that stay valid, because they are still in use: ${uses}`,
+      {
+        kind: 'shared-certificate',
+        next: [
+          'put certificates with new keys into pki.from. This installs them, and revokes the old certificates:',
+          kind === 'member' ? revoke : runbookCommand('all'),
+        ],
+      },
+    )
+  })
+  if (!short.length) return shared
+  return [
+    problem(
+      'former-host',
+      `The certificates of the old ${ownersOf(short)} stay valid: their serial numbers are short`,
+      [
+        `etcd would refuse ${serials} from every CA. Check that no client has such a serial number. Then:`,
+        REVOKE_UNLISTED,
+      ],
+    ),
+    ...shared,
+  ]
+}
+
+const formerHosts = (accepted: UnownedCertificate[]): Problem[] =>
+  (['member', 'load-balancer'] as const).flatMap(kind => {
+    const due = accepted.filter(one => one.kind === kind)
+    if (!due.length) return []
+    return problem(
+      kind === 'member' ? 'former-host' : 'removed-load-balancer',
+      `The certificates of the old ${ownersOf(due)} are not revoked${kind === 'member' ? ', so they give admin access' : ''}`,
+      ['if your inventory is current, revoke them:', REVOKES[kind]],
+    )
+  })
+
+const removedClients = (accepted: UnownedCertificate[], withUser: string[]): Problem[] => {
+  const clients = accepted.filter(({ kind }) => kind === 'client')
+  const begun = clients.filter(({ name, isRetired }) => isRetired && !withUser.includes(name))
+  const removed = [...clients.filter(({ isRetired }) => !isRetired), ...withUser.map(name => ({ name }))]
+  return [
+    removed.length > 0 &&
+      problem(
+        'removed-client',
+        `${ownersOf(removed)} can still connect, although the inventory lists no such client`,
+        ['if your inventory is current, end that access:', CLIENT_ACCESS],
+      ),
+    begun.length > 0 &&
+      problem(
+        'removed-client',
+        `The revocation of ${ownersOf(begun)} has not reached every member`,
+        CLIENT_ACCESS,
+      ),
+  ].filter(one => one !== false)
+}
+
+/** The users must be listed or deleted. These runbooks did not create them, so no run deletes them automatically. */
+const unknownUsers = (users: string[]): Problem | false =>
+  users.length > 0 &&
+  problem('unlisted-user', `etcd has users that the inventory does not list: ${describeUsers(users)}`, [
+    'if you manage such a user by hand, list it in the inventory, next to members:',
+    paste('unmanagedUsers: [NAME]'),
+    'Delete all other users:',
+    REVOKE_UNLISTED,
+  ])
+
+/** A user has no effect while authentication is off. */
+const activeUsers = async (state: ClusterState): Promise<string[]> => {
+  const [member] = serving(state)
+  if (!member || member.tlsPhase === 'plain') return []
+  const isEnabled = await isAuthEnabled(member)
+  // For an inventory with clients, `missingAuth` reports this.
+  if (isEnabled === undefined && !wantsAuth(state)) throw failed(AUTH_UNKNOWN.message, AUTH_UNKNOWN.details)
+  return isEnabled ? unlistedUsers(member) : []
+}
+
+const unreadableRecord = (cluster: Cluster) => {
+  try {
+    localRecord(cluster)
+  } catch (error) {
+    return warning(
+      `Cannot read ${cluster.pki.directory}, so only the certificates that the members have recorded are checked`,
+      {
+        kind: 'credentials-unknown',
+        because: (error as Error).message,
+        next: 'run this as the owner of that directory',
+      },
+    )
+  }
+}
+
+/** All credentials without an owner. A list that cannot be read is a problem of the kind `credentials-unknown`. */
+export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> => {
+  const state = await inspect(cluster)
+  const unread: Problem[] = []
+  const unknown = (error: unknown) => {
+    if (!(error instanceof Problem) || error.exit === EXIT.unreachable) throw error
+    unread.push(new Problem(error.exit, error.message, { ...error.details, kind: 'credentials-unknown' }))
+    return []
+  }
+  const [certificates, users] = await Promise.all([
+    unownedCertificates(state).catch(unknown),
+    activeUsers(state).catch(unknown),
+  ])
+  const accepted = certificates.filter(one => one.isAccepted && isRevocable(one))
+  const wasClient = (user: string) =>
+    certificates.some(({ kind, name }) => kind === 'client' && name === user)
+  return [
+    ...formerHosts(accepted),
+    ...removedClients(accepted, users.filter(wasClient)),
+    unknownUsers(users.filter(user => !wasClient(user))),
+    ...notRevocable(certificates),
+    ...unread,
+    unreadableRecord(cluster),
+  ].filter(one => one instanceof Problem)
+}

@@ -1,0 +1,57 @@
+import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { inspect } from '../cluster/state.ts'
+import {
+  isRevocable,
+  type Planned,
+  type UnownedCertificate,
+  unownedCertificates,
+} from '../health/unowned-certificates.ts'
+import { ownersOf } from '../health/unowned-credentials.ts'
+import { restartIfStillConnected, revokeSerials } from '../pki/revocation.ts'
+import { etcdService } from './restart.ts'
+
+/** Adds these serial numbers to the CRL of each member, and closes the connections that were opened before. */
+export async function revoke(run: Run, title: string, serials: string[]) {
+  const members = reachable(run.members)
+  await run.ensure(title, members, () => revokeSerials(serials))
+  await run.rolling(
+    'Restart the members that cannot close connections',
+    await hostsWhere(members, restartIfStillConnected),
+    () => [restartIfStillConnected],
+    etcdService(run),
+  )
+}
+
+/** The certificates that only former machines of members have, including those that are revoked. */
+export async function ofFormerMembers({ cluster }: Pick<Run, 'cluster'>, planned?: Planned) {
+  const all = await unownedCertificates(await inspect(cluster), planned)
+  return all.filter(({ kind }) => kind === 'member')
+}
+
+/** The certificates that `revokeFormerMembers` adds to a CRL. */
+export const dueForRevocation = (certificates: UnownedCertificate[]) =>
+  certificates.filter(one => one.isAccepted && isRevocable(one))
+
+/** Asks before the old machines of members lose these certificates. */
+export async function confirmRevocation({ agree }: Run, due: UnownedCertificate[]) {
+  if (due.length)
+    await agree(
+      `All clients reconnect once, and this cluster refuses each copy of these certificates. Revoke the certificates of the old ${ownersOf(due)}?`,
+    )
+}
+
+/** Revokes certificates from `ofFormerMembers`. It asks only about certificates that are not `agreed` yet. */
+export async function revokeFormerMembers(
+  run: Run,
+  former: UnownedCertificate[],
+  agreed: { serial: string }[] = [],
+) {
+  const serials = former.filter(isRevocable).map(({ serial }) => serial)
+  if (!serials.length) return
+  await confirmRevocation(
+    run,
+    dueForRevocation(former).filter(one => !agreed.some(({ serial }) => serial === one.serial)),
+  )
+  await revoke(run, 'Revoke the certificates of former machines', serials)
+}
