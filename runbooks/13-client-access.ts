@@ -19,15 +19,15 @@ import {
   clientFolders,
   clientNames,
   describeAccess,
+  removedClients,
   usesGateway,
 } from './etcd/clients/access.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
 import { ensureClientFolder, folderChange, prepareClients } from './etcd/clients/folder.ts'
-import { isPasswordRejected, passwordWouldBeLogged } from './etcd/clients/passwords.ts'
+import { formerPassword, isPasswordRejected, passwordWouldBeLogged } from './etcd/clients/passwords.ts'
 import { outdatedPatroni } from './etcd/clients/patroni.ts'
 import {
   certificatesWithoutUser,
-  describeUsers,
   isAuthEnabled,
   MOST_USERS,
   readUsersAndRoles,
@@ -47,7 +47,7 @@ import { REVOKED, revokedLocally } from './etcd/pki/local-record.ts'
 import { revokedButInUse } from './etcd/pki/revocation.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { casNotLoaded } from './etcd/pki/trusted-cas.ts'
-import { revoke } from './etcd/service/revoke.ts'
+import { markOpenWatches, revoke } from './etcd/service/revoke.ts'
 import {
   describeClients,
   detectClients,
@@ -55,11 +55,19 @@ import {
   remainingSteps,
   wouldBeLockedOut,
 } from './tasks/13-client-access/lockout.ts'
+import { confirmLosses, lossesOf } from './tasks/13-client-access/losses.ts'
 import { retireCertificates } from './tasks/13-client-access/revocations.ts'
-import { allUsers, recreateUsers, usersWithoutOwner } from './tasks/13-client-access/user-resources.ts'
+import {
+  allUsers,
+  deletedUsers,
+  recreateUsers,
+  usersWithoutOwner,
+} from './tasks/13-client-access/user-resources.ts'
 
 /** The oldest external etcd that passes the preflight checks of this kubeadm. */
 const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }
+
+const END_WATCHES = 'Close the client connections'
 
 export default runbook(
   import.meta,
@@ -80,7 +88,7 @@ export default runbook(
     issuesOrRevokesCertificates: () => true,
   },
   async run => {
-    const { cluster, hosts, members, check, agree, ensure } = run
+    const { cluster, hosts, members, check, ensure } = run
 
     const state = await inspect(cluster)
     await check(
@@ -90,7 +98,9 @@ export default runbook(
     await check('Check that no host uses a revoked certificate', reachable(hosts).map(revokedButInUse))
 
     // Revocations come first, so that no later refusal delays them.
+    const removed = removedClients(cluster)
     const planned = await retireCertificates(run)
+    await deleteUsers(run, removed)
     const serials = [...revokedLocally(cluster), ...planned.map(({ serial }) => serial)]
     await revoke(run, 'Update the certificate revocation list', serials)
 
@@ -113,16 +123,19 @@ export default runbook(
         next: ['find the cause, then run the same command again:', runbookCommand('status')],
       })
     const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
-    if (withPassword.length) await check('Check that sudo logs no password', passwordWouldBeLogged(member))
+    if (withPassword.length || clientFolders(cluster).some(formerPassword))
+      await check('Check that sudo logs no password', passwordWouldBeLogged(member))
     if (!run.options.own.has('clients-updated'))
       await check(
         'Check that no password is replaced',
         withPassword.map(folder => hasAnotherPassword(member, folder)),
       )
-    const unlisted = run.options.own.has('revoke-unlisted') ? await usersWithoutOwner(member) : []
-    if (unlisted.length)
-      await agree(`Programs that log in as ${describeUsers(unlisted)} lose all access. Delete these users?`)
-    await ensure('Update users and roles', [member], host => allUsers(host, unlisted))
+    // While authentication is off, users and roles give no access.
+    const losses =
+      (await isAuthEnabled(member)) === false ? [] : await lossesOf(member, await allUsers(member))
+    await confirmLosses(run, member, losses, removed)
+    await ensure('Update users and roles', [member], allUsers)
+    if (losses.length) await revoke(run, END_WATCHES, [])
     if (run.isIncluded && !run.hasChanged()) return
 
     // The switch needs work on the clients, so all.ts never makes it.
@@ -143,6 +156,19 @@ export default runbook(
     }
   },
 )
+
+/** These users go before the revocation list changes. So the clients reconnect only once. */
+async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[]) {
+  const [member] = serving(await inspect(run.cluster))
+  if (!member) return
+  const unlisted = run.options.own.has('revoke-unlisted') ? await usersWithoutOwner(member) : []
+  if (!unlisted.length && !(await isAuthEnabled(member))) return
+  const users = await deletedUsers(member, unlisted)
+  // A failed read must not delay the revocation. The update of the other users repeats the read.
+  const losses = await lossesOf(member, users).catch(() => [])
+  await confirmLosses(run, member, losses, agreed)
+  if (losses.length) await run.ensure('Delete users', [member], () => users)
+}
 
 /** A folder gets its endpoints from the inventory. all.ts applies them first. */
 async function requireEndpoints({ cluster, isIncluded, report }: Run) {
@@ -186,8 +212,9 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   await agree(
     `Only ${listedFew([...clientNames(cluster), 'the admin', ...unmanaged.map(name => `the unmanaged user ${asWord(name)}`)], clientNames(cluster).length + MOST_USERS)} keep access. ` +
       'Certificates that were issued elsewhere under other names stop working, and so do passwords of managed users that were set by hand. ' +
-      'Clients of the HTTP gateway, such as curl, need httpGateway: true and a password. Switch authentication on?',
+      'Clients of the HTTP gateway, such as curl, need httpGateway: true and a password. All clients reconnect once. Switch authentication on?',
   )
+  await markOpenWatches(run, member)
   await change('Switch authentication on', [member], async () => {
     // A question may have been open for hours.
     await recheck(cluster, () => [missingUsers(member), lockout()])
@@ -196,6 +223,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
       etcdctl auth enable`
     await recheck(cluster, async () => !(await isAuthEnabled(member)) && authUnknown(member))
   })
+  await revoke(run, END_WATCHES, [])
 }
 
 function authUnknown({ name }: Host) {

@@ -85,6 +85,25 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
   done
 }
 
+@test "a client that loses a prefix is named first, and its open watches end, also after a kill" {
+  clients 'team-a: /team-a/, reports: { read: [/team-a/, /reports/] }, kube-apiserver-etcd-client: { all: true }'
+  watching reports balanced
+  AT=etcd2 watching reports direct
+  put_and_see() { etcdctls etcd1 put /reports/key before && grep -qx before "$BATS_TEST_TMPDIR/$1"; }
+  for file in balanced direct; do eventually 20 put_and_see "$file"; done
+  sed -i 's|\[/team-a/, /reports/\]|/team-a/|' "$INVENTORY"
+  run -2 runbook all
+  [[ $output == *'reports loses read access to /reports/'* ]]
+
+  begin all --yes
+  eventually 120 happened '"phase":"end".*"step":"Update users'
+  kill_run
+  runbook all --yes --wait 2m
+  etcdctls etcd1 put /reports/key after
+  for file in balanced direct; do eventually 20 grep -q 'permission denied' "$BATS_TEST_TMPDIR/$file"; done
+  run ! grep -x after "$BATS_TEST_TMPDIR/balanced" "$BATS_TEST_TMPDIR/direct"
+}
+
 @test "F10: the other runbooks work with authentication on" {
   before=$(pids)
   unchanged 13-client-access

@@ -6,7 +6,7 @@ import { disableSudoLog } from '../../../lib/ssh/sudo.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
 import { Secret } from '../../../lib/util/secret.ts'
-import { type ClientFolder, previousFolders, roleOf } from './access.ts'
+import { type ClientFolder, previousFolders, roleOf, usesGateway } from './access.ts'
 
 // Clients of the HTTP gateway log in with a password. The file `password` in their folder is its only source.
 
@@ -51,9 +51,26 @@ export const resetPassword = (folder: ClientFolder): Script => sh`
   ${addUser(folder)}
   etcdctl user grant-role ${folder.user} ${roleOf(folder.user, folder.access)}`
 
+const loginError = async (member: Host, user: string, password: Secret | string): Promise<string> =>
+  (await member.$`login_error ${user} ${upload(password)}`).stdout
+
 /** Whether etcd rejects the login. Always false while authentication is off: etcd then checks no password. */
-export const isPasswordRejected = async (member: Host, folder: ClientFolder): Promise<boolean> => {
-  const password = upload(passwordOf(folder) ?? 'unknown')
-  const { stdout } = await member.$`login_error ${folder.user} ${password}`
-  return /authentication failed|no password user/.test(stdout)
+export const isPasswordRejected = async (member: Host, folder: ClientFolder): Promise<boolean> =>
+  /authentication failed|no password user/.test(
+    await loginError(member, folder.user, passwordOf(folder) ?? 'unknown'),
+  )
+
+/** The last password of a client that now logs in with its certificate. */
+export const formerPassword = (folder: ClientFolder): Secret | undefined => {
+  if (usesGateway(folder.access)) return
+  const path = [...previousFolders(folder), folder.path].findLast(path => existsSync(join(path, 'password')))
+  return path === undefined ? undefined : passwordOf({ ...folder, path })
+}
+
+/** Whether etcd still accepts the `formerPassword`. Ask only while authentication is on. */
+export const acceptsFormerPassword = async (member: Host, folder: ClientFolder): Promise<boolean> => {
+  const password = formerPassword(folder)
+  return (
+    password !== undefined && /^\s*$|permission denied/.test(await loginError(member, folder.user, password))
+  )
 }

@@ -13,6 +13,7 @@ import { validClientCertificates } from '../pki/local-record.ts'
 import { ADMIN_USER } from '../pki/profiles.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { clientNames, type Permission } from './access.ts'
+import type { UsersAndRoles } from './rights.ts'
 
 // etcd uses the common name of a client certificate as the user name (etcd docs, "Role-based access control").
 
@@ -31,7 +32,7 @@ const parsePermission = ({ permType = 0, key = '', range_end = '' }: PermissionJ
  * All users and roles. Only admins, clients of the inventory and the names in `also` have their roles and permissions.
  * @throws Problem exit 1 if etcd does not list them
  */
-export const readUsersAndRoles = async (member: Host, also: string[] = []) => {
+export const readUsersAndRoles = async (member: Host, also: string[] = []): Promise<UsersAndRoles> => {
   const names = [...(await adminUsers(member)), ...clientNames(member.cluster), ...also]
   const lines = linesOf(await member.output(sh`users_and_roles ${names}`))
   if (lines.at(-1) !== 'complete')

@@ -8,14 +8,24 @@ import {
   runbookCommand,
   warning,
 } from '../../../lib/errors/problem.ts'
-import type { Cluster } from '../../../lib/steps/host.ts'
-import { listedFew } from '../../../lib/util/text.ts'
-import { AUTH_UNKNOWN, describeUsers, isAuthEnabled, unlistedUsers, wantsAuth } from '../clients/users.ts'
+import { type Cluster, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { listedFew, names } from '../../../lib/util/text.ts'
+import { excessRights } from '../clients/rights.ts'
+import {
+  AUTH_UNKNOWN,
+  adminUsers,
+  describeUsers,
+  isAuthEnabled,
+  readUsersAndRoles,
+  unlistedUsers,
+  wantsAuth,
+} from '../clients/users.ts'
 import { type ClusterState, inspect, serving } from '../cluster/state.ts'
 import { localRecord } from '../pki/local-record.ts'
+import { restartIfStillConnected, withOpenWatches } from '../pki/revocation.ts'
 import { isRevocable, type UnownedCertificate, unownedCertificates } from './unowned-certificates.ts'
 
-// Certificates and users that still work, although the inventory has no owner for them. status and all.ts report them.
+// Certificates, users, rights and watches that still work, although the inventory has no owner for them. status and all.ts report them.
 
 const CLIENT_ACCESS = runbookCommand('13-client-access')
 const REVOKE_UNLISTED = runbookCommand('13-client-access', '--revoke-unlisted')
@@ -103,14 +113,51 @@ const unknownUsers = (users: string[]): Problem | false =>
     REVOKE_UNLISTED,
   ])
 
-/** A user has no effect while authentication is off. */
-const activeUsers = async (state: ClusterState): Promise<string[]> => {
+/** A member that can list the users. Undefined while authentication is off, because users then give no access. */
+const memberWithAuth = async (state: ClusterState) => {
   const [member] = serving(state)
-  if (!member || member.tlsPhase === 'plain') return []
+  if (!member || member.tlsPhase === 'plain') return
   const isEnabled = await isAuthEnabled(member)
   // For an inventory with clients, `missingAuth` reports this.
   if (isEnabled === undefined && !wantsAuth(state)) throw failed(AUTH_UNKNOWN.message, AUTH_UNKNOWN.details)
-  return isEnabled ? unlistedUsers(member) : []
+  return isEnabled ? member : undefined
+}
+
+const readUsers = async (state: ClusterState) => {
+  const member = await memberWithAuth(state)
+  if (!member) return
+  const [unlisted, admins, found] = await Promise.all([
+    unlistedUsers(member),
+    adminUsers(member),
+    readUsersAndRoles(member),
+  ])
+  const excess = Object.entries(state.access ?? {}).flatMap(([name, access]) => {
+    const rights = admins.includes(name) ? [] : excessRights(name, access, found)
+    if (!rights.length) return []
+    return problem(
+      'excess-rights',
+      `${name} has more rights than the inventory gives it: ${rights.join('; ')}`,
+      ['if your inventory is current, take them away:', CLIENT_ACCESS],
+    )
+  })
+  return { unlisted, excess }
+}
+
+/** A run was killed, or left out a member, before the connections were closed. */
+const openWatches = async (cluster: Cluster) => {
+  const found = await Promise.all([
+    withOpenWatches(cluster),
+    hostsWhere(reachable(cluster.members), restartIfStillConnected),
+  ])
+  const members = [...new Set(found.flat())]
+  return (
+    members.length > 0 &&
+    problem(
+      'open-watches',
+      `Clients that have lost access may still have open watches on ${names(members)}`,
+      ['end them:', CLIENT_ACCESS],
+    )
+  )
 }
 
 const unreadableRecord = (cluster: Cluster) => {
@@ -135,11 +182,12 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
   const unknown = (error: unknown) => {
     if (!(error instanceof Problem) || error.exit === EXIT.unreachable) throw error
     unread.push(new Problem(error.exit, error.message, { ...error.details, kind: 'credentials-unknown' }))
-    return []
+    return undefined
   }
-  const [certificates, users] = await Promise.all([
+  const [certificates = [], { unlisted: users = [], excess = [] } = {}, watches] = await Promise.all([
     unownedCertificates(state).catch(unknown),
-    activeUsers(state).catch(unknown),
+    readUsers(state).catch(unknown),
+    openWatches(cluster),
   ])
   const accepted = certificates.filter(one => one.isAccepted && isRevocable(one))
   const wasClient = (user: string) =>
@@ -148,6 +196,8 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     ...formerHosts(accepted),
     ...removedClients(accepted, users.filter(wasClient)),
     unknownUsers(users.filter(user => !wasClient(user))),
+    ...excess,
+    watches,
     ...notRevocable(certificates),
     ...unread,
     unreadableRecord(cluster),

@@ -2,7 +2,7 @@ import { type Problem, refused, runbookCommand } from '../../../lib/errors/probl
 import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
@@ -72,6 +72,16 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
 /** Written by `close_connections`. Contains `restart` if the kernel cannot close connections. */
 const CLOSED_MARKER = '/run/etcd-runbooks/connections-closed'
 
+/** A member has this marker file for itself until it has closed its connections, and for each member that a run left out. */
+export const watchesMarker = ({ name }: { name: string }) => `/run/etcd-runbooks/open-watches.${name}`
+
+/** The members that may still serve a watch whose user has lost the right to it. */
+export const withOpenWatches = async ({ members }: Cluster): Promise<Host[]> =>
+  hostsWhere(members, async member => {
+    const markers = await onAll(reachable(members), host => host.text(watchesMarker(member)))
+    return markers.some(Boolean)
+  })
+
 const modified = async (host: Host, path: string) => (await host.file(path))?.modified ?? 0
 
 const readConnections = (host: Host) =>
@@ -80,23 +90,27 @@ const readConnections = (host: Host) =>
     closed: modified(host, CLOSED_MARKER),
     started: modified(host, startedLink),
     marker: host.text(CLOSED_MARKER),
+    watches: host.text(watchesMarker(host)),
     service: host.unit(UNIT),
   })
 
-/** etcd checks the CRL only during a handshake. So connections that are older than the CRL must be closed. */
+/** etcd checks the CRL only during a handshake, and the right to a watch only at its start. So older connections must close. */
 const noOlderConnections =
   (crl: Resource): Resource =>
   async host => {
-    const [willChange, { written, closed, started, service }] = await Promise.all([
+    const [willChange, { written, closed, started, service, watches }] = await Promise.all([
       crl(host),
       readConnections(host),
     ])
-    if (!willChange && (service.MainPID === '0' || written < Math.max(started, closed))) return
+    const isMarked = watches !== undefined || host.wouldChange(`file ${watchesMarker(host)}`)
+    if (!willChange && !isMarked && (service.MainPID === '0' || written < Math.max(started, closed))) return
     const [endpoint] = await advertisedEndpoints(host, ['client'])
     return {
       resource: 'client connections',
-      how: 'close all; clients that are not revoked reconnect',
-      script: sh`close_connections ${CLOSED_MARKER} ${endpoint?.port ?? host.cluster.etcd.clientPort}`,
+      how: 'close all, to end open watches; clients with access reconnect',
+      script: sh`
+        close_connections ${CLOSED_MARKER} ${endpoint?.port ?? host.cluster.etcd.clientPort}
+        ${isMarked ? sh`remove_file ${watchesMarker(host)}` : []}`,
     }
   }
 

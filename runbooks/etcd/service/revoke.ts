@@ -1,4 +1,5 @@
-import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { file, HEADER, noFile } from '../../../lib/resources/files.ts'
+import { except, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { inspect } from '../cluster/state.ts'
 import {
@@ -8,12 +9,33 @@ import {
   unownedCertificates,
 } from '../health/unowned-certificates.ts'
 import { ownersOf } from '../health/unowned-credentials.ts'
-import { restartIfStillConnected, revokeSerials } from '../pki/revocation.ts'
+import { restartIfStillConnected, revokeSerials, watchesMarker, withOpenWatches } from '../pki/revocation.ts'
 import { etcdService } from './restart.ts'
 
-/** Adds these serial numbers to the CRL of each member, and closes the connections that were opened before. */
+/** Gives each of `hosts` its own marker file if it is `due`, and those of the members that this run leaves out. */
+function writeMarkers({ members, ensure }: Run, hosts: Host[], due: Host[]) {
+  const leftOut = except(due, reachable(members))
+  return ensure('Mark the members whose watches must end', hosts, host =>
+    due.map(member =>
+      member === host || leftOut.includes(member)
+        ? file(watchesMarker(member), `${HEADER}\n`, { hideDiff: true })
+        : noFile(watchesMarker(member)),
+    ),
+  )
+}
+
+/** Call this before a user loses a right on `member`, and `revoke` afterwards. A run that is killed between them resumes. */
+export async function markOpenWatches(run: Run, member: Host) {
+  const { members } = run.cluster
+  const hosts = run.members.length ? run.members : members.filter(({ name }) => name === member.name)
+  await writeMarkers(run, hosts, members)
+}
+
+/** Adds these serial numbers to the CRL of each member. Closes the connections that are older than the CRL or a loss of rights. */
 export async function revoke(run: Run, title: string, serials: string[]) {
   const members = reachable(run.members)
+  const due = await withOpenWatches(run.cluster)
+  if (due.length) await writeMarkers(run, members, due)
   await run.ensure(title, members, () => revokeSerials(serials))
   await run.rolling(
     'Restart the members that cannot close connections',

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Resource } from '../../../lib/steps/ensure.ts'
+import type { Change } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
 import {
@@ -12,34 +12,54 @@ import {
   roleOf,
   usesGateway,
 } from '../../etcd/clients/access.ts'
-import { addUser, isPasswordRejected, resetPassword } from '../../etcd/clients/passwords.ts'
-import { adminUsers, readUsersAndRoles, unlistedUsers } from '../../etcd/clients/users.ts'
+import {
+  acceptsFormerPassword,
+  addUser,
+  isPasswordRejected,
+  resetPassword,
+} from '../../etcd/clients/passwords.ts'
+import { excessRights } from '../../etcd/clients/rights.ts'
+import { adminUsers, isAuthEnabled, readUsersAndRoles, unlistedUsers } from '../../etcd/clients/users.ts'
+import { asWord } from '../../etcd/cluster/answers.ts'
 import type { Access } from '../../etcd/inventory/cluster.ts'
 import { ADMIN_USER } from '../../etcd/pki/profiles.ts'
 
+/** Something that a user can do now, and cannot do afterwards. `what` completes the sentence "The user loses …". */
+export type Loss = { user: string; what: string }
+
+/** A resource for `ensure` that also names what its change takes away. */
+export type UserResource = (member: Host) => Promise<(Change & { loss?: Loss }) | undefined>
+
 /**
- * The users and roles of the inventory, as resources for `ensure`. The users of former clients and of `alsoDeleted` are deleted.
+ * The users and roles of the inventory, as resources for `ensure`. The users of former clients are deleted.
  * Admins keep full access, even if the inventory lists or drops a client with the same name.
  */
-export async function allUsers(member: Host, alsoDeleted: string[] = []): Promise<Resource[]> {
+export async function allUsers(member: Host): Promise<UserResource[]> {
   const admins = await adminUsers(member)
   const clients = Object.entries(member.cluster.access ?? {})
   return [
     ...(clients.length ? admins.map(name => user(name, { all: true, read: [], write: [] })) : []),
     ...clients.filter(([name]) => !admins.includes(name)).map(([name, access]) => user(name, access)),
-    ...[...formerClients(member), ...alsoDeleted]
-      .filter(name => !admins.includes(name) && !member.cluster.unmanagedUsers.includes(name))
-      .map(deletedUser),
+    ...(await deletedUsers(member)),
   ]
+}
+
+/** The users of former clients, and `also`. */
+export async function deletedUsers(member: Host, also: string[] = []): Promise<UserResource[]> {
+  const kept = [...(await adminUsers(member)), ...member.cluster.unmanagedUsers]
+  return [...formerClients(member), ...also].filter(name => !kept.includes(name)).map(deletedUser)
+}
+
+function withoutPassword(name: string, role: string) {
+  return sh`
+    etcdctl user delete ${name}
+    etcdctl user add ${name} --no-password
+    etcdctl user grant-role ${name} ${role}`
 }
 
 /** Creates each managed user again. While authentication was off, any client could give a user its own password. */
 export async function recreateUsers(member: Host): Promise<Script[]> {
   const admins = await adminUsers(member)
-  const withoutPassword = (name: string, role: string) => sh`
-    etcdctl user delete ${name}
-    etcdctl user add ${name} --no-password
-    etcdctl user grant-role ${name} ${role}`
   return [
     ...admins.map(name => withoutPassword(name, 'root')),
     ...clientFolders(member.cluster)
@@ -62,13 +82,14 @@ function formerClients({ cluster }: Host): string[] {
   return [...new Set([...removedClients(cluster), ...revokedClients(cluster)])]
 }
 
-function user(name: string, access: Access): Resource {
+function user(name: string, access: Access): UserResource {
   return async member => {
     const { users, roles } = await readUsersAndRoles(member)
     const role = roleOf(name, access)
     const granted = users.get(name) ?? []
     const commands: Script[] = []
-    const folder = usesGateway(access) && clientFolders(member.cluster).find(({ user }) => user === name)
+    const own = clientFolders(member.cluster).find(({ user }) => user === name)
+    const folder = usesGateway(access) && own
     if (!users.has(name)) commands.push(folder ? addUser(folder) : sh`etcdctl user add ${name} --no-password`)
     if (!access.all) commands.push(...updateRole(role, permissionsFor(access), roles.get(role)))
     if (!granted.includes(role)) commands.push(sh`etcdctl user grant-role ${name} ${role}`)
@@ -76,9 +97,26 @@ function user(name: string, access: Access): Resource {
       if (other !== role && name !== ADMIN_USER) commands.push(sh`etcdctl user revoke-role ${name} ${other}`)
     const isRejected = folder && users.has(name) && (await isPasswordRejected(member, folder))
     if (isRejected) commands.push(resetPassword(folder))
+    const hasOldPassword =
+      own &&
+      name !== ADMIN_USER &&
+      users.has(name) &&
+      (await isAuthEnabled(member)) &&
+      (await acceptsFormerPassword(member, own))
+    if (hasOldPassword) commands.push(withoutPassword(name, role))
     if (!commands.length) return
-    const how = `may ${describeAccess(access)}${isRejected ? ', with a new password' : ''}`
-    return { resource: `user ${name}`, how, script: sh`${commands}` }
+    const lost = [
+      ...excessRights(name, access, { users, roles }),
+      ...(isRejected || hasOldPassword ? ['its current password'] : []),
+    ]
+    const what = lost.join('; ')
+    const how = `may ${describeAccess(access)}${isRejected ? ', with a new password' : ''}${what && `. It loses ${what}`}`
+    return {
+      resource: `user ${name}`,
+      how,
+      script: sh`${commands}`,
+      loss: what ? { user: name, what } : undefined,
+    }
   }
 }
 
@@ -93,7 +131,7 @@ function updateRole(role: string, wanted: Permission[], current?: Permission[]):
   return commands
 }
 
-function deletedUser(name: string): Resource {
+function deletedUser(name: string): UserResource {
   return async member => {
     const { users, roles } = await readUsersAndRoles(member)
     const commands: Script[] = []
@@ -101,6 +139,7 @@ function deletedUser(name: string): Resource {
     if (roles.has(name) && formerClients(member).includes(name))
       commands.push(sh`etcdctl role delete ${name}`)
     if (!commands.length) return
-    return { resource: `user ${name}`, how: 'remove', script: sh`${commands}` }
+    const loss = { user: name, what: 'all access: its user is deleted' }
+    return { resource: `user ${asWord(name)}`, how: 'remove', script: sh`${commands}`, loss }
   }
 }

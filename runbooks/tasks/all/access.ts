@@ -10,7 +10,7 @@ import { ofFormerMembers, revokeFormerMembers } from '../../etcd/service/revoke.
 /** Whether all.ts includes 13-client-access. The operator sets up the first clients with that runbook. */
 export const managesClients = async (cluster: Cluster): Promise<boolean> =>
   (cluster.access && recordedClients(cluster).length > 0) ||
-  (await unownedCredentials(cluster)).some(({ kind }) => kind === 'removed-client')
+  (await unownedCredentials(cluster)).some(({ kind }) => kind === 'removed-client' || kind === 'open-watches')
 
 /** A member that has left is for 11-members: its certificates show that its machine must still be stopped. */
 export async function revokeReplacedMachines(run: Run) {
@@ -22,9 +22,13 @@ export async function revokeReplacedMachines(run: Run) {
   )
 }
 
+/** The kinds of problems that the steps of all.ts repair. A dry run has shown those steps. */
+const REPAIRED = ['removed-client', 'removed-load-balancer', 'excess-rights', 'open-watches']
+
 /** The first credential that all.ts has not revoked, as a refusal. All further problems are warnings. */
-export async function checkOwners({ cluster, check, report }: Run) {
-  const problems = await unownedCredentials(cluster)
+export async function checkOwners({ cluster, options, hasChanged, check, report }: Run) {
+  const planned = options.dryRun && hasChanged() ? REPAIRED : []
+  const problems = (await unownedCredentials(cluster)).filter(({ kind = '' }) => !planned.includes(kind))
   const first = problems.find(({ level }) => level === 'fail')
   await report(problems.filter(problem => problem !== first))
   const state = 'all.ts applies the rest of the inventory'

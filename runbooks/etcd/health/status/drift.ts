@@ -123,7 +123,7 @@ export function* authentication({ missingAuth, hasAuth }: ClusterReading): Findi
 export function* unwantedAccess({ unowned, outdatedPki }: ClusterReading): Findings {
   const uncertain = [
     'credentials-unknown',
-    ...(outdatedPki ? ['removed-client', 'removed-load-balancer'] : []),
+    ...(outdatedPki ? ['removed-client', 'removed-load-balancer', 'excess-rights'] : []),
   ]
   for (const { kind = '', level, message, details } of unowned)
     yield (level === 'fail' && !uncertain.includes(kind) ? fail : warn)(kind, message, details.next)

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { directory as folder } from '../../../../lib/resources/directories.ts'
+import { attempt } from '../../../../lib/util/functions.ts'
 import { memberSettings } from '../../../../runbooks/04-cluster.ts'
 import { revokedFile, sslDirectory, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
@@ -17,6 +18,8 @@ const base64 = (text: string) => Buffer.from(text).toString('base64')
 export const simulatedUsers = (passwordOf: (client: string) => string) => {
   const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
   const passwords = new Map<string, string>()
+  /** Without a password in the folder, a run can only try the former password. */
+  const sent = (client: string) => attempt(() => passwordOf(client)) ?? passwords.get(client)
   const scan = { keys: {} as Record<string, unknown>, timesOut: false }
   const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
     'user delete': name => [etcd.users.delete(name), passwords.delete(name)],
@@ -55,7 +58,10 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
     },
     output: (_, script) => {
       const [, login] = /^login_error (\S+)/.exec(script) ?? []
-      if (login) return etcd.on && passwords.get(login) !== passwordOf(login) ? 'authentication failed' : ''
+      if (login)
+        return etcd.on && (!passwords.has(login) || passwords.get(login) !== sent(login))
+          ? 'authentication failed'
+          : ''
       if (script.startsWith('auth_state')) return etcd.on ? 'on' : 'off'
       if (script.startsWith('client_keys'))
         return scan.timesOut ? 'incomplete' : [...Object.keys(scan.keys), 'complete'].join('\n')

@@ -181,9 +181,9 @@ test('old connections are closed once, by a restart if the kernel cannot close t
   assert.equal(await due(5, 6, 'restart'), undefined)
 })
 
-test('a dry run counts folders, records, users and authentication, and changes nothing', async () => {
+test('a dry run counts folders, records, users, authentication and connections, and changes nothing', async () => {
   const { w, etcd, directory } = await site()
-  assert.equal(await w.run(access, ['--dry-run']), 2 + 3 + 3 + 1)
+  assert.equal(await w.run(access, ['--dry-run']), 2 + 3 + 3 + 1 + 2 * 3)
   assert.deepEqual([etcd.on, etcd.users.size, existsSync(join(directory, 'access'))], [false, 0, false])
 })
 

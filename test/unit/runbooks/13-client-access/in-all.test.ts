@@ -40,7 +40,10 @@ test('all.ts adds, changes and revokes clients, and asks before it revokes', asy
 
   w.asked.length = 0
   await w.run(all)
-  assert.deepEqual(w.asked, ['The certificates of team-a stop working permanently. Revoke them?'])
+  assert.deepEqual(w.asked, [
+    'The certificates of team-a stop working permanently. Revoke them?',
+    'All clients reconnect once. Take this access away from reports?',
+  ])
   assert.deepEqual([...etcd.users.keys()], ['root', 'reports', 'shop'])
   assert.deepEqual(etcd.roles.get('reports'), [['read', '/shop/', '/shop0']])
   assert.deepEqual([await w.run(all), await removedInStatus(w), restarted(w)], [0, '', []])
