@@ -19,6 +19,7 @@ import { recheck } from '../lib/steps/wait.ts'
 import { RETRY_OR_CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
+import { MARK_RESTORED_ACCESS } from './etcd/clients/restored.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
@@ -37,6 +38,7 @@ import {
   stopMember,
 } from './etcd/service/replace-data.ts'
 import { untilHealthy } from './etcd/service/restart.ts'
+import { mustApplyAccess } from './tasks/09-restore/access.ts'
 import {
   checkAndPrepare,
   checkLocalFiles,
@@ -73,6 +75,8 @@ import {
   suspectCopy,
 } from './tasks/09-restore/staging.ts'
 import { testNewCluster } from './tasks/09-restore/test-cluster.ts'
+
+const NEXT = [runbookCommand('status'), runbookCommand('08-backup', '--now')]
 
 export default runbook(
   import.meta,
@@ -114,8 +118,7 @@ export default runbook(
     extraCommonOptions: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: checkLocalFiles,
     requiredHosts: neededHosts,
-    next: options =>
-      !usesScratchEtcd(options) && [runbookCommand('status'), runbookCommand('08-backup', '--now')],
+    next: options => !usesScratchEtcd(options) && NEXT,
   },
   async run => {
     const { cluster, options } = run
@@ -303,8 +306,11 @@ async function startNewCluster(
   })
 }
 
-async function enableMembers({ change }: RestoreRun, members: Host[]) {
+async function enableMembers({ cluster, change, suggest }: RestoreRun, members: Host[]) {
+  const hasOldAccess = await mustApplyAccess(cluster)
+  if (hasOldAccess) suggest([runbookCommand('13-client-access'), NEXT])
   const enable = (member: Host) => member.change`
+    ${hasOldAccess ? MARK_RESTORED_ACCESS : []}
     remove_staging ${staging(member)}
     ${enableMember(member)}`
   await change('Enable etcd and resume the backups', members, enable, QUICK)

@@ -14,25 +14,12 @@ import { type Host, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck } from '../lib/steps/wait.ts'
 import { listed, listedFew, names } from '../lib/util/text.ts'
-import {
-  type ClientFolder,
-  clientFolders,
-  clientNames,
-  describeAccess,
-  removedClients,
-  usesGateway,
-} from './etcd/clients/access.ts'
+import { clientFolders, clientNames, describeAccess, removedClients } from './etcd/clients/access.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
 import { ensureClientFolder, folderChange, prepareClients } from './etcd/clients/folder.ts'
-import { formerPassword, isPasswordRejected, passwordWouldBeLogged } from './etcd/clients/passwords.ts'
 import { outdatedPatroni } from './etcd/clients/patroni.ts'
-import {
-  certificatesWithoutUser,
-  isAuthEnabled,
-  MOST_USERS,
-  readUsersAndRoles,
-  wantsAuth,
-} from './etcd/clients/users.ts'
+import { restoredAccess } from './etcd/clients/restored.ts'
+import { certificatesWithoutUser, isAuthEnabled, MOST_USERS, wantsAuth } from './etcd/clients/users.ts'
 import { asWord } from './etcd/cluster/answers.ts'
 import { inspect, type Member, membersOf, serving } from './etcd/cluster/state.ts'
 import { unownedCredentials } from './etcd/health/unowned-credentials.ts'
@@ -47,7 +34,8 @@ import { REVOKED, revokedLocally } from './etcd/pki/local-record.ts'
 import { revokedButInUse } from './etcd/pki/revocation.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { casNotLoaded } from './etcd/pki/trusted-cas.ts'
-import { markOpenWatches, revoke } from './etcd/service/revoke.ts'
+import { endWatches, markOpenWatches, revoke } from './etcd/service/revoke.ts'
+import { finishRestore } from './tasks/13-client-access/after-restore.ts'
 import {
   describeClients,
   detectClients,
@@ -55,19 +43,12 @@ import {
   remainingSteps,
   wouldBeLockedOut,
 } from './tasks/13-client-access/lockout.ts'
-import { confirmLosses, lossesOf } from './tasks/13-client-access/losses.ts'
 import { retireCertificates } from './tasks/13-client-access/revocations.ts'
-import {
-  allUsers,
-  deletedUsers,
-  recreateUsers,
-  usersWithoutOwner,
-} from './tasks/13-client-access/user-resources.ts'
+import { deleteUsers, updateUsers } from './tasks/13-client-access/update-users.ts'
+import { allUsers, recreateUsers, usersWithoutOwner } from './tasks/13-client-access/user-resources.ts'
 
 /** The oldest external etcd that passes the preflight checks of this kubeadm. */
 const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }
-
-const END_WATCHES = 'Close the client connections'
 
 export default runbook(
   import.meta,
@@ -88,7 +69,7 @@ export default runbook(
     issuesOrRevokesCertificates: () => true,
   },
   async run => {
-    const { cluster, hosts, members, check, ensure } = run
+    const { cluster, hosts, members, check } = run
 
     const state = await inspect(cluster)
     await check(
@@ -122,25 +103,14 @@ export default runbook(
         state: 'revoked certificates stay revoked, and no permission was changed',
         next: ['find the cause, then run the same command again:', runbookCommand('status')],
       })
-    const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
-    if (withPassword.length || clientFolders(cluster).some(formerPassword))
-      await check('Check that sudo logs no password', passwordWouldBeLogged(member))
-    if (!run.options.own.has('clients-updated'))
-      await check(
-        'Check that no password is replaced',
-        withPassword.map(folder => hasAnotherPassword(member, folder)),
-      )
-    // While authentication is off, users and roles give no access.
-    const losses =
-      (await isAuthEnabled(member)) === false ? [] : await lossesOf(member, await allUsers(member))
-    await confirmLosses(run, member, losses, removed)
-    await ensure('Update users and roles', [member], allUsers)
-    if (losses.length) await revoke(run, END_WATCHES, [])
-    if (run.isIncluded && !run.hasChanged()) return
+    const isRestored = Boolean(await restoredAccess(cluster))
+    await updateUsers(run, member, { isRestored, agreed: removed })
 
     // The switch needs work on the clients, so all.ts never makes it.
     const isSwitching = !run.isIncluded && (await shouldEnableAuth(member))
     if (isSwitching) await enableAuth(run, member)
+    if (isRestored) await finishRestore(run, member)
+    if (run.isIncluded && !run.hasChanged()) return
 
     await showClients(run, member)
     await showRemainingAccess(run)
@@ -156,19 +126,6 @@ export default runbook(
     }
   },
 )
-
-/** These users go before the revocation list changes. So the clients reconnect only once. */
-async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[]) {
-  const [member] = serving(await inspect(run.cluster))
-  if (!member) return
-  const unlisted = run.options.own.has('revoke-unlisted') ? await usersWithoutOwner(member) : []
-  if (!unlisted.length && !(await isAuthEnabled(member))) return
-  const users = await deletedUsers(member, unlisted)
-  // A failed read must not delay the revocation. The update of the other users repeats the read.
-  const losses = await lossesOf(member, users).catch(() => [])
-  await confirmLosses(run, member, losses, agreed)
-  if (losses.length) await run.ensure('Delete users', [member], () => users)
-}
 
 /** A folder gets its endpoints from the inventory. all.ts applies them first. */
 async function requireEndpoints({ cluster, isIncluded, report }: Run) {
@@ -223,7 +180,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
       etcdctl auth enable`
     await recheck(cluster, async () => !(await isAuthEnabled(member)) && authUnknown(member))
   })
-  await revoke(run, END_WATCHES, [])
+  await endWatches(run)
 }
 
 function authUnknown({ name }: Host) {
@@ -238,19 +195,6 @@ async function shouldEnableAuth(member: Host): Promise<boolean> {
   const isEnabled = await isAuthEnabled(member)
   if (isEnabled === undefined) throw authUnknown(member)
   return !isEnabled && !(await certificatesWithoutUser(member)).length
-}
-
-async function hasAnotherPassword(member: Host, folder: ClientFolder) {
-  const { users } = await readUsersAndRoles(member)
-  if (!users.has(folder.user) || !(await isPasswordRejected(member, folder))) return
-  return refused(`The user ${folder.user} does not have the password in its folder`, {
-    because: 'replacing the password would lock out a client that uses the current password',
-    state: 'no user was changed, and the folder does not work yet',
-    next: [
-      `write the current password into ${folder.path}/password, and run this again. Or replace the password:`,
-      runbookCommand('13-client-access', '--clients-updated'),
-    ],
-  })
 }
 
 function tooOldForKubeadm({ access = {}, etcd: { version } }: ClusterSpec) {

@@ -126,3 +126,27 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
   run -0 runbook all
   [[ $output != *'Hand out'* ]]
 }
+
+@test "after a restore, status fails until the rights and passwords of the inventory apply again" {
+  web='web: { write: /web/, httpGateway: true }, kube-apiserver-etcd-client: { all: true }'
+  set_access() { sed -i "s|^    access: .*|    access: { $1, $web }|" "$INVENTORY"; }
+  logs_in() { etcdctls etcd1 --user "$1:$2" endpoint health; }
+  password=$ROOT/test/lab/pki/$LAB/access/web/password
+  set_access 'team-a: { all: true }'
+  runbook 13-client-access --yes
+  old=$(cat "$password")
+  runbook 08-backup --now
+  set_access 'team-a: /team-a/'
+  rm "$password"
+  runbook 13-client-access --yes --clients-updated
+
+  run -0 runbook 09-restore --snapshot latest --again --confirm-cluster "$LAB"
+  [[ $output == *'brings back the users'*'Next: '*13-client-access* ]]
+  logs_in web "$old"
+  run -1 runbook status
+  runbook 13-client-access --yes
+  run ! logs_in web "$old"
+  logs_in web "$(cat "$password")"
+  run ! as team-a get /elsewhere
+  runbook status
+}

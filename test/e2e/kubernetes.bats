@@ -149,7 +149,7 @@ compacts() {
   sed -i 's,billing: .*,billing: { apisix: /billing/ },' "$INVENTORY"
   run -5 runbook 13-client-access --yes
   [[ $output == *'does not have the password in its folder'*'--clients-updated'* ]]
-  runbook 13-client-access --clients-updated
+  runbook 13-client-access --clients-updated --yes
   follow_readme pg-main
   follow_readme billing
 }

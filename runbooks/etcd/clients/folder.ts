@@ -135,6 +135,8 @@ export const folderChange = (cluster: ClusterSpec, folder: ClientFolder) => {
 
   const reason = source.why(textOf(folder.certificate))
   if (reason) return write(reason)
+  // The members record the new certificate. So a copy of pki/ with the old password is refused as old.
+  if (texts.password && !passwordOf(folder)) return write('it gets a new password')
   const current = attempt(() => readPair(folder))
   if (!current) return write('the private key is missing or does not match')
 

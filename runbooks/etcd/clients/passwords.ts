@@ -60,6 +60,16 @@ export const isPasswordRejected = async (member: Host, folder: ClientFolder): Pr
     await loginError(member, folder.user, passwordOf(folder) ?? 'unknown'),
   )
 
+/** False only if etcd reports that the user has no password. It does so only while authentication is on. */
+export const mayHavePassword = async (member: Host, user: string): Promise<boolean> =>
+  !(await loginError(member, user, 'unknown')).includes('no password user')
+
+/** Whether the folder has had another password. That password may be known to a former operator. */
+export const hasChangedPassword = (folder: ClientFolder): boolean => {
+  const texts = [...previousFolders(folder), folder.path].map(path => textOf(join(path, 'password'))?.trim())
+  return texts.length > 1 && texts.some(text => text !== texts.at(-1))
+}
+
 /** The last password of a client that now logs in with its certificate. */
 export const formerPassword = (folder: ClientFolder): Secret | undefined => {
   if (usesGateway(folder.access)) return

@@ -10,6 +10,7 @@ import {
 } from '../../../lib/errors/problem.ts'
 import { type Cluster, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { listedFew, names } from '../../../lib/util/text.ts'
+import { restoredAccess } from '../clients/restored.ts'
 import { excessRights } from '../clients/rights.ts'
 import {
   AUTH_UNKNOWN,
@@ -184,15 +185,18 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     unread.push(new Problem(error.exit, error.message, { ...error.details, kind: 'credentials-unknown' }))
     return undefined
   }
-  const [certificates = [], { unlisted: users = [], excess = [] } = {}, watches] = await Promise.all([
-    unownedCertificates(state).catch(unknown),
-    readUsers(state).catch(unknown),
-    openWatches(cluster),
-  ])
+  const [certificates = [], { unlisted: users = [], excess = [] } = {}, watches, restored] =
+    await Promise.all([
+      unownedCertificates(state).catch(unknown),
+      readUsers(state).catch(unknown),
+      openWatches(cluster),
+      restoredAccess(cluster),
+    ])
   const accepted = certificates.filter(one => one.isAccepted && isRevocable(one))
   const wasClient = (user: string) =>
     certificates.some(({ kind, name }) => kind === 'client' && name === user)
   return [
+    restored,
     ...formerHosts(accepted),
     ...removedClients(accepted, users.filter(wasClient)),
     unknownUsers(users.filter(user => !wasClient(user))),

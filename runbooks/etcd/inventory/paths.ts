@@ -141,5 +141,7 @@ export const startedLink = `/run/systemd/units/invocation:${UNIT}`
 export const rebootMarker = `${stateDirectory}/reboot`
 /** Exists from when a machine leaves the cluster on purpose until it is added again. */
 export const leftMarker = `${stateDirectory}/left`
+/** Exists from the end of a restore until 13-client-access has applied `access` again. */
+export const restoredAccessMarker = `${stateDirectory}/restored-access`
 /** The IDs of the members that the cluster had before 16-move. */
 export const moveMarker = `${stateDirectory}/move`

@@ -24,7 +24,7 @@ function writeMarkers({ members, ensure }: Run, hosts: Host[], due: Host[]) {
   )
 }
 
-/** Call this before a user loses a right on `member`, and `revoke` afterwards. A run that is killed between them resumes. */
+/** Call this before a user loses a right on `member`, and `endWatches` or `revoke` afterwards. A run that is killed between them resumes. */
 export async function markOpenWatches(run: Run, member: Host) {
   const { members } = run.cluster
   const hosts = run.members.length ? run.members : members.filter(({ name }) => name === member.name)
@@ -44,6 +44,9 @@ export async function revoke(run: Run, title: string, serials: string[]) {
     etcdService(run),
   )
 }
+
+/** Closes the connections of the members that `markOpenWatches` has marked. */
+export const endWatches = (run: Run) => revoke(run, 'Close the client connections', [])
 
 /** The certificates that only former machines of members have, including those that are revoked. */
 export async function ofFormerMembers({ cluster }: Pick<Run, 'cluster'>, planned?: Planned) {

@@ -6,6 +6,7 @@ import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { type NewCluster, timestampFor } from '../../etcd/cluster/marker.ts'
 import { inspectMembers, quorum, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
+import { bringsBackAccess } from './access.ts'
 import { includedMembers, type RestoreRun, wantsLatest } from './options.ts'
 import { lastRestore, membersIn, notYet, peersOf, type RestoreMarker, restoreMarkerOf } from './progress.ts'
 import { preparedOn, stagedPaths, staging } from './staging.ts'
@@ -90,6 +91,7 @@ export const confirmResume = async (run: RestoreRun, { newCluster, timestamp }: 
   const unmarked = members.filter(member => !restoreMarkerOf(member))
   const unaware = await notYet('finished', unmarked, newCluster)
   if (members.length - unaware.length >= quorum(members.length)) return
+  await run.report(bringsBackAccess(run.cluster))
   await run.agreeByName(`Only a minority of the members has recorded the restore of ${timestamp}. Continue only if you or a colleague started it.
 ${names(members)} will be stopped, and lose all writes since the snapshot with the checksum ${newCluster.sha256}.`)
 }

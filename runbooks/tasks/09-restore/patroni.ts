@@ -4,6 +4,7 @@ import { command } from '../../../lib/util/quote.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { listedNamespaces, patroniPrefixes } from '../../etcd/clients/patroni.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
+import { bringsBackAccess } from './access.ts'
 import type { RestoreRun } from './options.ts'
 
 /** Bytes. etcd loads all values to list the keys, so a larger database would delay a restore. */
@@ -32,6 +33,7 @@ const ifUsed = (uses: PatroniUse[], sentence: string) => {
 
 /** Asks for the cluster's name before a restore. A pause of Patroni does not help, because the restore also sets it back. */
 export async function confirmRestore({ cluster, report, agreeByName }: RestoreRun, question: string) {
+  await report(bringsBackAccess(cluster))
   const use = await patroniUse(cluster)
   const message = ifUsed([use], 'Stop Patroni on every replica before the restore')
   if (!message) return agreeByName(question)

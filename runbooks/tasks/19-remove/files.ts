@@ -152,6 +152,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     deleted(paths.rebootMarker),
     deleted(paths.moveMarker),
     deleted(paths.leftMarker),
+    deleted(paths.restoredAccessMarker),
     noSystemTrust,
     noHostsEntries,
   ]

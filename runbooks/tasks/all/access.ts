@@ -23,7 +23,13 @@ export async function revokeReplacedMachines(run: Run) {
 }
 
 /** The kinds of problems that the steps of all.ts repair. A dry run has shown those steps. */
-const REPAIRED = ['removed-client', 'removed-load-balancer', 'excess-rights', 'open-watches']
+const REPAIRED = [
+  'removed-client',
+  'removed-load-balancer',
+  'excess-rights',
+  'open-watches',
+  'restored-access',
+]
 
 /** The first credential that all.ts has not revoked, as a refusal. All further problems are warnings. */
 export async function checkOwners({ cluster, options, hasChanged, check, report }: Run) {

@@ -153,7 +153,7 @@ test('The password survives a renewal and a kill, and its files are made private
   await update(demo, folder)
   const first = password()
   rmSync(join(folder.path, 'password'))
-  assert.deepEqual(await update(demo, folder), ['password is out of date'])
+  assert.deepEqual(await update(demo, folder), ['it gets a new password'])
   const second = password()
   assert.notEqual(second, first)
   for (const damage of [

@@ -50,6 +50,8 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
         etcd.users.set(name!, [])
         if (option === '--interactive=false') passwords.set(name!, `${password}\n`)
       },
+      'etcdctl user passwd': (_, words, _host, password) =>
+        void passwords.set(words.at(-1)!, `${password}\n`),
       close_connections: () => {},
       etcdctl: (_, words) => {
         const [kind, verb, name, ...more] = words.filter(word => word !== '--')
@@ -58,6 +60,7 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
     },
     output: (_, script) => {
       const [, login] = /^login_error (\S+)/.exec(script) ?? []
+      if (login && etcd.on && etcd.users.has(login) && !passwords.has(login)) return 'no password user'
       if (login)
         return etcd.on && (!passwords.has(login) || passwords.get(login) !== sent(login))
           ? 'authentication failed'

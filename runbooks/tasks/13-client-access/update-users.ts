@@ -1,0 +1,78 @@
+import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
+import {
+  formerPassword,
+  hasChangedPassword,
+  isPasswordRejected,
+  passwordWouldBeLogged,
+} from '../../etcd/clients/passwords.ts'
+import { isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
+import { inspect, serving } from '../../etcd/cluster/state.ts'
+import { endWatches } from '../../etcd/service/revoke.ts'
+import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
+import { confirmLosses, lossesOf } from './losses.ts'
+import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
+
+// The steps that change users and roles. Their commands are in user-resources.ts.
+
+/** These users go before the revocation list changes. So the clients reconnect only once. */
+export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[]) {
+  const [member] = serving(await inspect(run.cluster))
+  if (!member) return
+  const unlisted = run.options.own.has('revoke-unlisted') ? await usersWithoutOwner(member) : []
+  if (!unlisted.length && !(await isAuthEnabled(member))) return
+  const users = await deletedUsers(member, unlisted)
+  // A failed read must not delay the revocation. The update of the other users repeats the read.
+  const losses = await lossesOf(member, users).catch(() => [])
+  await confirmLosses(run, member, losses, agreed)
+  if (losses.length) await run.ensure('Delete users', [member], () => users)
+}
+
+/** After a restore, the passwords in the folders are newer than those in etcd: an old pki/ was refused. */
+export async function updateUsers(
+  run: Run<'clients-updated'>,
+  member: Host,
+  { isRestored, agreed }: { isRestored: boolean; agreed: string[] },
+) {
+  const { cluster, options, check, ensure } = run
+  // While authentication is off, users and roles give no access.
+  const hasAuth = (await isAuthEnabled(member)) !== false
+  const withOldPassword = isRestored && hasAuth ? await usersWithOldPassword(member) : []
+  const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
+  if (withPassword.length || withOldPassword.length || clientFolders(cluster).some(formerPassword))
+    await check('Check that sudo logs no password', passwordWouldBeLogged(member))
+  if (!isRestored && !options.own.has('clients-updated'))
+    await check(
+      'Check that no password is replaced',
+      withPassword.map(folder => hasAnotherPassword(member, folder)),
+    )
+
+  const losses = [
+    ...(hasAuth ? await lossesOf(member, await allUsers(member)) : []),
+    ...withOldPassword.map(user => ({
+      user,
+      what: 'any password from the snapshot. Its certificate keeps working',
+    })),
+  ]
+  await confirmLosses(run, member, losses, agreed)
+  await ensure('Update users and roles', [member], allUsers)
+  await discardPasswords(run, member, withOldPassword)
+  if (losses.length) await endWatches(run)
+}
+
+async function hasAnotherPassword(member: Host, folder: ClientFolder) {
+  const { users } = await readUsersAndRoles(member)
+  if (!users.has(folder.user) || !(await isPasswordRejected(member, folder))) return
+  return refused(`The user ${folder.user} does not have the password in its folder`, {
+    because: 'replacing the password would lock out a client that uses the current password',
+    state: 'no user was changed, and the folder does not work yet',
+    next: [
+      !hasChangedPassword(folder) &&
+        `If the client already has a password, copy it from the client's configuration into ${folder.path}/password. Then run this again.`,
+      'If a colleague has changed the password, get the current pki/. To set the password of the folder:',
+      runbookCommand('13-client-access', '--clients-updated'),
+    ],
+  })
+}

@@ -1,0 +1,77 @@
+import assert from 'node:assert/strict'
+import { cpSync, rmSync } from 'node:fs'
+import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import access from '../../../../runbooks/13-client-access.ts'
+import { MARK_RESTORED_ACCESS } from '../../../../runbooks/etcd/clients/restored.ts'
+import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { site, TEAMS } from '../../etcd/clients/site.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { restorable } from '../09-restore/restorable.ts'
+import { findingsOf } from '../guards/fixture.ts'
+import { lose } from '../promises/fixture.ts'
+
+const isReported = async (w: Parameters<typeof findingsOf>[0]) =>
+  (await findingsOf(w)).some(finding => /^fail restored-access.*13-client-access/s.test(finding))
+
+for (const words of [['--snapshot', snapshotOf(0).path], ['--from-survivor']])
+  for (const clients of [TEAMS, undefined])
+    test(`${words[0]} warns about old users before its question, ${clients ? 'and names' : 'but needs no'} 13-client-access`, async () => {
+      const w = restorable(3, cluster => Object.assign(cluster, { access: clients }))
+      if (!words[1]) lose(w, 'etcd2', 'etcd3')
+      w.onAsked(() => assert.match(JSON.stringify(w.events), /brings back the users, roles and passwords/))
+      await w.restore(words)
+      assert.ok(w.asked.length)
+      assert.match(adviceText(w.next()).split('\n')[0]!, clients ? /13-client-access/ : /status/)
+      assert.equal(await isReported(w), Boolean(clients))
+    })
+
+/** The password of web was replaced after the snapshot. */
+const withNewPassword = async () => {
+  const found = await site()
+  const { w, demo, directory } = found
+  demo.access = { ...TEAMS, web: { ...TEAMS['team-a'], httpGateway: true } }
+  await w.run(access)
+  const oldPki = temporaryFolder()
+  cpSync(directory, oldPki, { recursive: true })
+  const old = found.passwords.get('web')!
+  rmSync(`${directory}/access/web/password`)
+  await w.run(access, ['--clients-updated'])
+  found.passwords.set('web', old)
+  w.asked.length = w.events.length = 0
+  const markRestore = () =>
+    w.run(({ members, change }) => change('Mark', members, host => host.change`${MARK_RESTORED_ACCESS}`))
+  return { ...found, oldPki, markRestore }
+}
+
+test('after a restore, the folders decide the passwords, and no other old password survives', async () => {
+  const { w, demo, etcd, passwords, fileOf, markRestore } = await withNewPassword()
+  await markRestore()
+  etcd.users.set('legacy', [])
+  demo.unmanagedUsers = ['legacy']
+  for (const name of ['root', 'team-a', 'legacy']) passwords.set(name, 'known')
+  await w.run(access)
+  assert.deepEqual(w.asked, ['All clients reconnect once. Take this access away from web, root and team-a?'])
+  assert.match(JSON.stringify(w.events), /unmanaged users have .* snapshot: legacy/)
+  assert.equal(passwords.get('web'), fileOf('web', 'password'))
+  assert.deepEqual(
+    [...passwords].filter(([, password]) => password === 'known'),
+    [['legacy', 'known']],
+  )
+  assert.deepEqual([await isReported(w), await w.run(access)], [false, 0])
+})
+
+test('a pki/ with the old password is refused after a restore, and the restore stays reported', async () => {
+  const { w, demo, oldPki, markRestore } = await withNewPassword()
+  await markRestore()
+  const old = { ...demo, pki: { ...demo.pki, directory: oldPki } }
+  await assert.rejects(w.run(access, ['--yes'], old), { exit: 5, message: /is older than the cluster/ })
+  assert.ok(await isReported(w))
+})
+
+test('no advice puts an old password into a folder whose password was replaced', async () => {
+  const { w } = await withNewPassword()
+  const { details }: Problem = await w.run(access).catch(error => error)
+  assert.match(adviceText(details.next), /^(?!.*web\/password).*--clients-updated/s)
+})
