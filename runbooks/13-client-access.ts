@@ -9,6 +9,7 @@ import {
   warning,
 } from '../lib/errors/problem.ts'
 import { textOf } from '../lib/resources/local-files.ts'
+import { asWord } from '../lib/steps/answers.ts'
 import { compare } from '../lib/steps/ensure.ts'
 import { type Host, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -20,7 +21,6 @@ import { ensureClientFolder, folderChange, prepareClients } from './etcd/clients
 import { outdatedPatroni } from './etcd/clients/patroni.ts'
 import { restoredAccess } from './etcd/clients/restored.ts'
 import { certificatesWithoutUser, isAuthEnabled, MOST_USERS, wantsAuth } from './etcd/clients/users.ts'
-import { asWord } from './etcd/cluster/answers.ts'
 import { inspect, type Member, membersOf, serving } from './etcd/cluster/state.ts'
 import { unownedCredentials } from './etcd/health/unowned-credentials.ts'
 import { etcdctlOn } from './etcd/install/etcdctl-wrapper.ts'

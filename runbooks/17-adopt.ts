@@ -18,6 +18,7 @@ import { dataParents, giveDataParentsToRoot } from './etcd/cluster/directories.t
 import { listEntry } from './etcd/cluster/member-list.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, type Member } from './etcd/cluster/state.ts'
+import { requirePath } from './etcd/cluster/unmanaged-process.ts'
 import { flagsIn, STYLES } from './etcd/config/styles.ts'
 import { recordBootstrap } from './etcd/health/recovery.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
@@ -215,7 +216,9 @@ async function moveData(member: Member) {
   const target = dataDirectory(cluster, member)
   const moves = unmanaged
     ? [`${unmanaged.data}/member`, `${target}/member`]
-    : linesOf(member.operationMarker).slice(1)
+    : linesOf(member.operationMarker)
+        .slice(1)
+        .map(path => requirePath(member, path))
   if (unmanaged?.wal) moves.push(unmanaged.wal, walFilesDirectory(cluster, member))
   if (!moves[0]) throw await nothingToAdopt(member)
   return {

@@ -1,11 +1,14 @@
+import { isIP } from 'node:net'
+import { asName } from '../steps/answers.ts'
 import type { Host } from '../steps/host.ts'
 import { sh } from '../steps/script.ts'
 
 /** All IP addresses of a host. Empty if ip(8) is missing. */
 export const addressesOf = async (host: Host) => {
   const lines = (await host.output('ip -o addr show || read_failed ip 127')) ?? ''
-  return [...lines.matchAll(/^\d+: (\S+)\s+inet6? ([^/\s]+)\/?(\d*)/gm)].map(
-    ([, name = '', address = '', prefix = '']) => ({ interface: name, address, prefix }),
+  return [...lines.matchAll(/^\d+: (\S+)\s+inet6? ([^/\s]+)\/?(\d*)/gm)].flatMap(
+    ([, name = '', address = '', prefix = '']) =>
+      isIP(address) ? { interface: asName(name), address, prefix } : [],
   )
 }
 
@@ -18,10 +21,15 @@ export const listeners = async (host: Host, onlyPort?: number) => {
   const filter = onlyPort ? `sport = :${onlyPort} ` : ''
   const lines = (await host.output(`ss -Hltnp ${filter}|| read_failed ss 127`)) ?? ''
   return [...lines.matchAll(/^LISTEN +\d+ +\d+ +(\S+):(\d+) (?:.*?"([^"]+)",pid=(\d+))?/gm)].map(
-    ([, address = '', port, name = '', pid = '']) => ({ address, port: Number(port), name, pid }),
+    ([, address = '', port, name = '', pid = '']) => ({
+      address,
+      port: Number(port),
+      name: asName(name),
+      pid,
+    }),
   )
 }
 
 /** The source address of a connection from this host to `address`. Undefined without a route. */
 export const sourceTowards = async (host: Host, address: string): Promise<string | undefined> =>
-  / src (\S+)/.exec((await host.output(sh`ip -o route get ${address}`)) ?? '')?.[1]
+  (await host.output(sh`ip -o route get ${address}`))?.match(/(?<= src )\S+/g)?.find(isIP)

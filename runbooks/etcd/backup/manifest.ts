@@ -1,25 +1,25 @@
 import { type Problem, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { HEX_ID, hasForm, INTEGER, optional, parseJson, SHA256 } from '../../../lib/steps/answers.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
-import { HEX_ID, hasForm, INTEGER, optional, parseJson, SHA256 } from '../cluster/answers.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory } from '../inventory/paths.ts'
 
-const NAME = /^"[a-z0-9-]+"$/
+const NAME = /^"[a-z0-9][a-z0-9-]*"$/
 
 /** The JSON form of each field. */
 const FIELDS = {
   format: /^1$/,
   /** The snapshot. The name cannot point out of the manifest's directory. */
-  file: /^"[a-z0-9-]+-\d{8}T\d{6}Z\.db"$/,
+  file: /^"[a-z0-9][a-z0-9-]*-\d{8}T\d{6}Z\.db"$/,
   /** When saving started, in UTC. */
   at: /^"\d{4}-\d\d-\d\dT[\d:.]+Z"$/,
   cluster: NAME,
   clusterId: HEX_ID,
   member: NAME,
   /** The member's address in the inventory. It distinguishes a cluster from a copy with the same names. */
-  address: optional(/^"[\w.:-]{1,253}"$/),
+  address: optional(/^"[\w:][\w.:-]{0,252}"$/),
   /** What the client port accepted. Both only during a migration to TLS. */
   schemes: optional(/^"(http|https|http,https)"$/),
   /** The version of etcd that saved the snapshot. */

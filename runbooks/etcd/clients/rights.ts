@@ -1,4 +1,4 @@
-import { asWord } from '../cluster/answers.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import type { Access } from '../inventory/cluster.ts'
 import { type Permission, permissionsFor, roleOf } from './access.ts'
 
@@ -19,7 +19,7 @@ export const excessRights = (name: string, access: Access, { users, roles }: Use
     const lost = ['read', 'write'].filter(
       type => held.type.includes(type) && !wanted.some(one => one.type.includes(type) && covers(one, held)),
     )
-    return lost.length ? `${lost.join(' and ')} access to ${asWord(held.range[0])}` : []
+    return lost.length ? `${lost.join(' and ')} access to ${asWord(held.range[0]) || 'all keys'}` : []
   })
   const others = granted.filter(role => role !== own)
   return [

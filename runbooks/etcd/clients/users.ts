@@ -1,10 +1,10 @@
 import { failed, type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf, listedFew } from '../../../lib/util/text.ts'
-import { asWord } from '../cluster/answers.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { pair } from '../inventory/paths.ts'
@@ -22,10 +22,10 @@ type ListJson = { users?: string[]; roles?: string[]; perm?: PermissionJson[] }
 
 const parsePermission = ({ permType = 0, key = '', range_end = '' }: PermissionJson): Permission => ({
   type: ['read', 'write', 'readwrite'][permType]!,
-  // A single key has no end. An open range ends with NUL, which a command line cannot contain.
+  // A single key has no end. An open range starts or ends with NUL, which a command line cannot contain.
   range: [key, range_end]
     .map(base64 => Buffer.from(base64, 'base64').toString())
-    .flatMap(bound => (bound === '\0' ? '--from-key' : bound || [])),
+    .flatMap((bound, at) => (bound === '\0' ? ['', '--from-key'][at]! : bound || [])),
 })
 
 /**
@@ -56,7 +56,9 @@ export const readUsersAndRoles = async (member: Host, also: string[] = []): Prom
 /** `root`, followed by the common name of the installed admin certificate if that differs. */
 export const adminUsers = async (member: Host): Promise<string[]> => {
   const admin = inspectCertificate((await member.text(pair('client').certificate)) ?? '')
-  return [...new Set([ADMIN_USER, admin?.commonName ?? ADMIN_USER])]
+  // The name becomes an argument of etcdctl.
+  const name = admin?.commonName?.match(/^[^-].*$/)?.[0] ?? ADMIN_USER
+  return [...new Set([ADMIN_USER, name])]
 }
 
 /** The users that are not admins, and that the inventory does not list. @throws Problem exit 1 if etcd does not list them */

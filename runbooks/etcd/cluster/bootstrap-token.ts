@@ -1,4 +1,4 @@
-import { hasForm } from './answers.ts'
+import { hasForm } from '../../../lib/steps/answers.ts'
 import type { ClusterState, Member } from './state.ts'
 
 // The `initial-cluster-token` of one bootstrap. It is kept in the marker files, so an interrupted run resumes with it.
@@ -22,7 +22,7 @@ export const isDiscoveryDone = ({ members }: ClusterState): boolean => members.s
 export const tokenOn = ({ cluster, bootstrapMarker }: Member): string | undefined => {
   const token = bootstrapMarker?.split('\n')[0]
   // It becomes a setting of all members. A discovery service has a URL as its token.
-  if (!token || !hasForm(token, /^"[\w.:/%[\]-]+"$/)) return
+  if (!token || !hasForm(token, /^"(\w[\w.-]*|https?:\/\/(?!.*\.\.)[\w[][\w.:/%\]-]*)"$/)) return
   // The inventory may have switched to a discovery service after a failed first start.
   const isUnusable = cluster.etcd.discovery === 'token' && TIMESTAMP.test(token) && !isDiscoveryDone(cluster)
   return isUnusable ? undefined : token

@@ -1,5 +1,6 @@
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import { onAll, reachable } from '../../../lib/steps/host.ts'
 import { execWords, unitLines } from '../config/formats.ts'
 import { UNIT } from '../inventory/paths.ts'
@@ -22,7 +23,7 @@ const overridesIn = (output = '') => {
   return [
     ...dropIns.flatMap(dropIn => {
       const [where = '', ...text] = dropIn.split('\n')
-      return unitLines(text.join('\n')).map(line => ({ where, line }))
+      return unitLines(text.join('\n')).map(line => ({ where: asWord(where), line }))
     }),
     ...execWords(environment.trim().replace(/^Environment=/, ''))
       .filter(variable => variable.startsWith('ETCD_'))

@@ -10,13 +10,13 @@ import {
 import { wouldExposeFiles } from '../../../lib/resources/directories.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { File } from '../../../lib/ssh/batch.ts'
+import { asWord, isPath } from '../../../lib/steps/answers.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { managedDirectory } from '../inventory/managed-directory.ts'
 import { backupDirectory, dataDirectory, ETCD_USER } from '../inventory/paths.ts'
-import { asWord } from './answers.ts'
 import { inspectMember } from './state.ts'
 
 // A user who controls a directory can replace any path below it with a link. So root writes only below root's directories.
@@ -58,8 +58,8 @@ const unsafeParts = async (host: Host, path: string, exempt: string[], links = 8
     if (!found) continue
     if (exempt.includes(part) && (found.owner === ETCD_USER || (await isBeingAdopted(host, part, found))))
       continue
-    if (!links) return [asWord(part)]
-    if (found.owner !== 'root' || isWritableByOthers(found)) unsafe.push(asWord(part))
+    if (!links) return [part]
+    if (found.owner !== 'root' || isWritableByOthers(found)) unsafe.push(part)
     const resolved = found.target && posix.resolve(part, '..', found.target) + path.slice(part.length)
     // Another user may have chosen the target, so no advice names it.
     if (resolved) return unsafe.length ? unsafe : unsafeParts(host, resolved, exempt, links - 1)
@@ -86,7 +86,8 @@ const repair = async (host: Host, path: string, part: string, found?: File): Pro
   const choose = 'choose another directory in the inventory.'
   const exposed =
     found && commands.includes(`chmod go+x ${part}`) ? await wouldExposeFiles(host, part, found) : undefined
-  return commands.length
+  // A link of the host may lead to any name.
+  return commands.length && isPath(part)
     ? [
         `${choose} Or, if no other user needs to write to ${part}:`,
         exposed && [exposed.details.next, 'then give the directory to root:'],
@@ -98,7 +99,7 @@ const repair = async (host: Host, path: string, part: string, found?: File): Pro
 const controlledByOther = async (host: Host, path: string, part: string) => {
   const found = await host.file(part)
   const isOldBase = dataParents(host).includes(part) && found?.owner === ETCD_USER
-  return refused(`A user other than root can change ${part} on ${host.name}`, {
+  return refused(`A user other than root can change ${asWord(part)} on ${host.name}`, {
     because: `root writes to ${path}, and that user could redirect the writes with a link`,
     next: isOldBase ? runbookCommand('03-datadir') : await repair(host, path, part, found),
   })

@@ -1,5 +1,7 @@
+import { posix } from 'node:path'
 import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { quote } from '../../../lib/util/quote.ts'
@@ -43,7 +45,7 @@ export const readMounts = async (host: Host, path: '/proc/mounts' | '/etc/fstab'
     const [device = '', escaped = '', type = '', options = ''] = line.trim().split(/\s+/)
     if (device.startsWith('#') || !escaped.startsWith('/')) return []
     const mountPoint = escaped.replace(/\\(\d{3})/g, (_, octal) => String.fromCharCode(Number(`0o${octal}`)))
-    return { device, mountPoint, type, options: options.split(',') }
+    return { device, mountPoint: posix.resolve(mountPoint), type, options: options.split(',') }
   })
 
 /** The file system of each directory that df(1) reports. A member's data directory comes first. */
@@ -58,8 +60,10 @@ export const volumesOf = async (host: Host, directories = directoriesOf(host)): 
       lines[at]?.match(/(?<!\d)(\d+) +(\S+) +(\S+) +(.+)/) ?? []
     // The last mount hides earlier mounts on the same point.
     const mount = mounts.findLast(({ mountPoint }) => mountPoint === target)
+    // Advice quotes this path, so it can keep its spaces.
+    const mountPoint = target?.split(' ').map(asWord).join(' ') ?? ''
     const inodes = Number(allInodes) ? Number(freeInodes) : undefined
-    return mount ? { ...directory, ...mount, free: Number(kilobytes) * 1024, inodes } : []
+    return mount ? { ...directory, ...mount, mountPoint, free: Number(kilobytes) * 1024, inodes } : []
   })
 }
 

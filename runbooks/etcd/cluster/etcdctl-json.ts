@@ -1,5 +1,5 @@
+import { asName, asWord, validUrls } from '../../../lib/steps/answers.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { asWord, validUrls } from './answers.ts'
 
 // What etcdctl prints as JSON.
 
@@ -12,7 +12,7 @@ export const parseEtcdJson = (text: string): unknown =>
   )
 
 /** An ID in the hex form that etcdctl takes as an argument. */
-export const hexId = (decimal: string | number): string => BigInt(decimal).toString(16)
+export const hexId = (decimal: string | number): string => BigInt.asUintN(64, BigInt(decimal)).toString(16)
 
 type StatusJson = {
   header: { cluster_id: string; member_id: string; revision?: string | number; raft_term: number }
@@ -39,7 +39,7 @@ export const readEndpointStatus = (text = '') =>
       clusterId: hexId(status.header.cluster_id),
       leaderId: hexId(status.leader ?? 0),
       version: asWord(status.version),
-      revision: asWord(status.header.revision ?? 0),
+      revision: String(BigInt(status.header.revision ?? 0)),
       raftTerm: Number(status.header.raft_term),
       raftIndex: Number(status.raftIndex ?? 0),
       raftAppliedIndex: Number(status.raftAppliedIndex ?? status.raftIndex ?? 0),
@@ -65,7 +65,7 @@ type MembersJson = {
 
 const listedMember = (member: MembersJson['members'][number]) => ({
   id: hexId(member.ID),
-  name: asWord(member.name ?? ''),
+  name: asName(member.name ?? ''),
   peerUrls: validUrls(member.peerURLs),
   clientUrls: validUrls(member.clientURLs),
   isLearner: member.isLearner === true,

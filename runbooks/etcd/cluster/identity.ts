@@ -11,7 +11,6 @@ import { advertisedAddresses } from '../pki/advertised.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { covers, readableCertificates, san } from '../pki/certificate.ts'
 import { readCaFiles } from '../pki/trusted-cas.ts'
-import { asWord } from './answers.ts'
 import { isDiscoveryToken, withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { hasNewPeerAddress, hostIn } from './member-list.ts'
@@ -23,7 +22,7 @@ import { type ClusterState, hasManagedSettings, type Member, quorum } from './st
 export const renamedCluster = ({ members, etcd }: ClusterState): Problem | undefined => {
   for (const member of members) {
     const isManaged = hasManagedSettings(member)
-    const token = asWord(withoutTimestamp(member.settings?.['initial-cluster-token'] ?? etcd.token))
+    const token = withoutTimestamp(member.settings?.['initial-cluster-token'] ?? etcd.token)
     if (!member.hasData || !isManaged || token === etcd.token || isDiscoveryToken(token)) continue
     return refused(`${member.name} was set up as a member of ${token}, not of ${etcd.token}`, {
       host: `${member.name} (${member.address})`,
@@ -79,7 +78,7 @@ export const lostPeerAddresses = async ({ members }: ClusterState): Promise<Prob
   if (moved.length < quorum(members.length)) return
   // The old prefix length is unknown. Routes to single addresses need none, and redirect no other traffic.
   const commands = await onAll(moved, async member => {
-    const device = asWord((await interfaceWith(member, member.peerAddress)) ?? 'eth0')
+    const device = (await interfaceWith(member, member.peerAddress)) ?? 'eth0'
     const old = configuredPeerAddress(member)
     const peers = moved.map(configuredPeerAddress).filter(peer => peer !== old && isIP(peer) === isIP(old))
     return [

@@ -1,9 +1,9 @@
 import type { Options } from '../../../lib/cli/options.ts'
 import { sha256 } from '../../../lib/resources/files.ts'
+import { HEX_ID, INTEGER, optional, parseJson, SHA256 } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
 import { operationMarker } from '../inventory/paths.ts'
-import { HEX_ID, hasForm, INTEGER, optional, parseJson, SHA256 } from './answers.ts'
 import type { Member } from './state.ts'
 
 // While 09-restore or 11-members replaces a member's data, a marker file next to the data directory records the progress.
@@ -40,8 +40,8 @@ export type Marker = {
 /** The form of `NewCluster`. Its values become paths, and flags of etcdutl. */
 export const NEW_CLUSTER = {
   sha256: SHA256,
-  token: /^"[\w.-]+"$/,
-  initialCluster: /^"([a-z0-9-]+=https?:\/\/[\w.:[\]-]+(,|"$))+$/,
+  token: /^"\w[\w.-]*"$/,
+  initialCluster: /^"([a-z0-9][a-z0-9-]*=https?:\/\/[\w[][\w.:\]-]*(,|"$))+$/,
   bump: INTEGER,
 }
 
@@ -49,7 +49,8 @@ const MARKER = {
   format: /^1$/,
   stage: /^"(stopping|exchanged|giving-up)"$/,
   timestamp: /^"\d{8}T\d{6}Z"$/,
-  again: /^"[\w ,.-]+"$/,
+  again: /^"\d\d-[a-z]+\.ts( --[a-z]+)?( [a-z0-9][a-z0-9,-]*)?"$/,
+  newCluster: /^({.*})?$/,
   revision: optional(INTEGER),
   replacedClusterId: optional(HEX_ID),
 }
@@ -57,7 +58,9 @@ const MARKER = {
 /** Undefined if the text is not a valid marker. */
 export const parseMarker = (json?: string): Marker | undefined => {
   const found = parseJson<Marker>(json, MARKER)
-  return found?.newCluster === undefined || hasForm(found.newCluster, NEW_CLUSTER) ? found : undefined
+  if (!found?.newCluster) return found
+  const newCluster = parseJson<NewCluster>(JSON.stringify(found.newCluster), NEW_CLUSTER)
+  return newCluster && { ...found, newCluster }
 }
 
 /** Undefined unless the member's data is being replaced. */

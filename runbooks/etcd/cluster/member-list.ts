@@ -1,9 +1,9 @@
+import { validUrls } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import type { HostSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
-import { validUrls } from './answers.ts'
 import type { ListedMember } from './etcdctl-json.ts'
 import type { ClusterState, Member } from './state.ts'
 import { serving } from './state.ts'
@@ -58,8 +58,8 @@ export const hostAt = (
   like: HostSpec,
   { name, clientUrls: [url] }: Pick<ListedMember, 'name' | 'clientUrls'>,
 ): HostSpec | undefined => {
-  const address = attempt(() => hostIn(url!)) ?? ''
-  if (!name || !/^[\w:][\w.:-]*$/.test(address)) return undefined
+  const address = attempt(() => hostIn(url!))
+  if (!name || !address) return undefined
   const machine = `${address}:${like.ssh.port ?? 22}`
   return { ...like, name, address, peerAddress: address, machine, ssh: { ...like.ssh, host: address } }
 }

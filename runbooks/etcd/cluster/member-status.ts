@@ -1,10 +1,10 @@
+import { asWord, HEX_ID, hasForm, VERSION } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
 import { type Flags, quotaLimit } from '../config/etcd-yaml.ts'
 import { flagsIn } from '../config/styles.ts'
 import { settingsFiles } from '../inventory/paths.ts'
-import { asWord, HEX_ID, hasForm, VERSION } from './answers.ts'
 import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */

@@ -17,7 +17,7 @@ const missingMount = async (host: Host, path: string): Promise<string | undefine
   ])
   const mounted = ['/', ...mounts.map(({ mountPoint }) => mountPoint)]
   return fstab
-    .map(({ mountPoint }) => mountPoint.replace(/(?<=.)\/$/, ''))
+    .map(({ mountPoint }) => mountPoint)
     .find(mountPoint => !mounted.includes(mountPoint) && paths.isInDirectory(path, mountPoint))
 }
 

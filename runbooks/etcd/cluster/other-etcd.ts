@@ -2,13 +2,13 @@ import { dirname } from 'node:path'
 import { type Advice, runbookCommand } from '../../../lib/errors/advice.ts'
 import { type Details, firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { asName, asWord, isPath, validUrls } from '../../../lib/steps/answers.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile, walDirectory, walFilesDirectory } from '../inventory/paths.ts'
-import { asWord, validUrls } from './answers.ts'
 import { MOVE_DATA } from './disk-space.ts'
 import { hostIn } from './member-list.ts'
 import { hasManagedSettings, type Member, quorum, runsWithoutData, serving } from './state.ts'
@@ -22,14 +22,14 @@ export const parseOtherEtcd = (output = '') => {
     Object(attempt(() => JSON.parse(`{${line}`))),
   )
   return {
-    directories: after('other '),
-    names: [...new Set(members.flatMap(({ name }) => (name ? asWord(name) : [])))].sort(),
+    directories: after('other ').map(asWord),
+    names: [...new Set(members.flatMap(({ name }) => (name ? asName(name) : [])))].sort(),
     clientUrls: members.flatMap(({ clientURLs }) => validUrls(clientURLs)),
     /** `3.5` */
-    version: after('clusterVersion').at(-1),
-    etcdctl: after('etcdctl ')[0] ?? 'etcdctl',
+    version: after('clusterVersion').map(asName).at(-1),
+    etcdctl: after('etcdctl ').find(isPath) ?? 'etcdctl',
     /** The certificate options for etcdctl. */
-    tls: after('tls '),
+    tls: after('tls ').filter(option => isPath(/^--(?:cacert|cert|key)=(.*)/.exec(option)?.[1])),
   }
 }
 type OtherEtcd = ReturnType<typeof parseOtherEtcd>
@@ -73,17 +73,29 @@ export const adoptionAdvice = ({ address }: Member): Advice => [
   runbookCommand('17-adopt'),
 ]
 
+/** Each host has its own paths. The operator must type a name that needs quotes. */
+const renameCommand = async (member: Member, before: string[]) => {
+  const paths = (await otherEtcdOn(member))!.directories.map(path => (isPath(path) ? path : 'DIRECTORY'))
+  return onHost(
+    member,
+    [...before, ...paths.map(path => `mv ${path}/member ${path}/member.old`)].join(' && '),
+  )
+}
+
 /** Advice that keeps the keys of the other etcd. The safest choice is first. */
-const migrationAdvice = async (members: Member[], { directories, clientUrls, etcdctl, tls }: OtherEtcd) => {
+const migrationAdvice = async (members: Member[], { clientUrls, etcdctl, tls }: OtherEtcd) => {
   const first = members[0]!
-  const onEach = (...commands: string[]) => members.map(member => onHost(member, commands.join(' && ')))
-  const rename = directories.map(path => commandLine(['mv', `${path}/member`, `${path}/member.old`]))
+  const rename = (...before: string[]) => onAll(members, member => renameCommand(member, before))
   const start = await startCommand(first)
   const advice: Advice[] = []
   if (first.service.ActiveState?.startsWith('activ'))
     advice.push(adoptionAdvice(first), 'or move its keys to a new cluster.')
-  else if (start) advice.push('start it again:', onEach(start))
-  else return ['if you need the data, start its etcd and run this again. Otherwise:', onEach(...rename)]
+  else if (start)
+    advice.push(
+      'start it again:',
+      members.map(member => onHost(member, start)),
+    )
+  else return ['if you need the data, start its etcd and run this again. Otherwise:', await rename()]
 
   // A client can store a value that looks like a member's entry. So the address is never taken from the database.
   const own = clientUrls.find(url => hostIn(url) === first.address)
@@ -100,7 +112,7 @@ const migrationAdvice = async (members: Member[], { directories, clientUrls, etc
     onHost(first, `${commandLine(connect)} snapshot save /root/old-etcd.db`),
     command(`${onHost(first, 'cat /root/old-etcd.db', { pipe: true }).command} >old-etcd.db`),
     'Stop it and rename its data. If you do not need the data, start here:',
-    onEach(`systemctl disable --now ${UNIT}`, ...rename),
+    await rename(`systemctl disable --now ${UNIT}`),
   )
   // A restore would replace the keys of the managed cluster.
   if (first.cluster.members.some(member => member.hasData && !member.isBootstrapping))
@@ -130,7 +142,7 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
       next:
         settings.name === name
           ? [`set etcd.dataBase back to ${dirname(configured)}.`, MOVE_DATA]
-          : `correct the address or the name of ${name} in the inventory. ${address} has the member ${asWord(settings.name)}`,
+          : `correct the address or the name of ${name} in the inventory. ${address} has the member ${settings.name}`,
     })
   const what = directories.length
     ? `${directories.join(' and ')} holds the data of another etcd`
@@ -147,13 +159,13 @@ const walElsewhere = async (member: Member): Promise<Problem | undefined> => {
   if (!member.hasData || !member.settings || !hasManagedSettings(member)) return
   const separate = member.settings['wal-dir']
   const current = separate || `${dataDirectory(member.cluster, member)}/member/wal`
-  if (current === walFilesDirectory(member.cluster, member) || member.hasWal || !(await member.file(current)))
-    return
+  if (current === walFilesDirectory(member.cluster, member) || member.hasWal) return
+  if (!isPath(current) || !(await member.file(current))) return
   return refusedOn([member], 'the inventory names another directory for the write-ahead log', {
-    because: `the log is in ${asWord(current)}, and etcd cannot start without it`,
+    because: `the log is in ${current}, and etcd cannot start without it`,
     next: [
       separate
-        ? `set etcd.walBase back to ${asWord(dirname(dirname(separate)))}.`
+        ? `set etcd.walBase back to ${dirname(dirname(separate))}.`
         : 'remove etcd.walBase from the inventory.',
       MOVE_DATA,
     ],
@@ -216,18 +228,15 @@ export const dataWithoutSettings = async (member: Member): Promise<Problem | und
   if (!member.hasData || member.isBootstrapping) return
   if (settings?.name === name && settings['data-dir'] === directory) return
   if (settings?.name === name && settings['data-dir'] && hasManagedSettings(member))
-    return refused(
-      `${name} has data in ${directory}, but its settings name ${asWord(settings['data-dir'])}`,
-      {
-        because: 'etcd.dataBase has changed, and this data may be an old copy',
-        state: 'it was neither changed nor started',
-        next: ['undo the change of etcd.dataBase. If you have moved the data, move it back.', MOVE_DATA],
-      },
-    )
+    return refused(`${name} has data in ${directory}, but its settings name ${settings['data-dir']}`, {
+      because: 'etcd.dataBase has changed, and this data may be an old copy',
+      state: 'it was neither changed nor started',
+      next: ['undo the change of etcd.dataBase. If you have moved the data, move it back.', MOVE_DATA],
+    })
   return refused(`${directory} on ${name} holds the data of an etcd that these runbooks did not set up`, {
     host: `${name} (${member.address})`,
     because: settings
-      ? `the settings have name ${asWord(settings.name)}, data-dir ${asWord(settings['data-dir'])}`
+      ? `the settings have name ${settings.name}, data-dir ${settings['data-dir']}`
       : 'the host has no settings for this data',
     state: 'it was neither changed nor started',
     next: (await adviceIfInUse([member])) || [
@@ -266,12 +275,14 @@ export const otherProcesses = async (host: Host) => {
   const [output = '', { MainPID }] = await Promise.all([host.output(PROCESSES), host.unit(UNIT)])
   const [hostNetwork, ...processes] = output.split('\n')
   return processes.flatMap(line => {
-    const [pid = '', network, program, cgroup = ''] = line.split(' ')
+    const [number = '', network, program = '', cgroup = ''] = line.split(' ')
+    // An invalid line still counts as a process.
+    const pid = /^[1-9]\d*$/.test(number) ? number : 'PID'
     // If the host is a container, the cgroup of etcd.service has a longer path.
     if (pid === MainPID) return []
-    const unit = cgroup.split('/').at(-1)!
-    const what = [`pid ${pid}`, program, unit].filter(Boolean).join(', ')
-    return [{ pid: asWord(pid), what, unit: asWord(unit), isHere: network === hostNetwork }]
+    const unit = asName(cgroup.split('/').at(-1))
+    const what = [`pid ${pid}`, asWord(program), unit].filter(Boolean).join(', ')
+    return [{ pid, what, unit, isHere: network === hostNetwork }]
   })
 }
 

@@ -1,5 +1,6 @@
 import { MANAGED } from '../../../lib/resources/files.ts'
 import type { Unit } from '../../../lib/ssh/batch.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
@@ -82,6 +83,15 @@ const timeOfLeaving = (text: string | undefined, { name, cluster }: Host): strin
   return who === `${name} left ${cluster.name}` ? time : undefined
 }
 
+/** Messages and advice name these settings. */
+const SHOWN_SETTINGS = ['name', 'data-dir', 'wal-dir', 'initial-cluster-token']
+
+const settingsIn = (texts: Facts['settingsTexts']): Flags | undefined => {
+  const flags = flagsIn(texts)
+  for (const key of SHOWN_SETTINGS) if (flags?.[key]) flags[key] = asWord(flags[key])
+  return flags
+}
+
 const readFacts = async (host: Host): Promise<Facts> => {
   const { cluster } = host
   const unmanaged = await unmanagedProcess(host)
@@ -101,7 +111,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
   // The files of another etcd are not the settings of a future member.
   const own = texts.map(text => ((data && !unmanaged) || text?.includes(MANAGED) ? text : undefined))
   const settingsTexts = Object.fromEntries(paths.settingsFiles.map((path, at) => [path, own[at]]))
-  const settings = flagsIn(settingsTexts)
+  const settings = settingsIn(settingsTexts)
   const { ActiveState = 'inactive', SubState } = facts.service
   return {
     ...facts,

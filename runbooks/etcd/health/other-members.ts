@@ -1,8 +1,8 @@
 import { type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import { asName, validUrls } from '../../../lib/steps/answers.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
-import { asWord, validUrls } from '../cluster/answers.ts'
 import type { ListedMember, MemberList } from '../cluster/etcdctl-json.ts'
 import { isIn } from '../cluster/identity.ts'
 import {
@@ -88,7 +88,7 @@ const differentList = (state: ClusterState, list: MemberList): Problem | undefin
 type Peer = { name: string; target: string; seenOn: Host }
 
 const peersAt = (seenOn: Host, name: string, given: string): Peer[] =>
-  validUrls(given).map(url => ({ name: asWord(name), target: probeTarget(url), seenOn }))
+  validUrls(given).map(url => ({ name: asName(name), target: probeTarget(url), seenOn }))
 
 const initialPeers = (member: Member): Peer[] =>
   (member.settings?.['initial-cluster'] ?? '').split(',').flatMap(entry => {

@@ -27,9 +27,14 @@ type Package = {
 
 export const DEBIAN_PACKAGES = ['etcd-server', 'etcd-client']
 
-/** The words of all lines that start with `prefix`, without the prefix. */
+/** Debian Policy 5.6.12, and rpm-version(7). */
+const PACKAGE_VERSION = /^\d[\w.+:~^-]*$/
+
+/** The words after `prefix`, of each line that continues with a version. */
 const rows = (output: string | undefined, prefix: string): string[][] =>
-  linesAfter(output, `${prefix} `).map(line => line.trim().split(/ +/))
+  linesAfter(output, `${prefix} `)
+    .map(line => line.trim().split(/ +/))
+    .filter(([version = '']) => PACKAGE_VERSION.test(version))
 
 /** Asks apt or dnf about etcd's packages. Without one of them, `manager` is undefined. Downloads nothing. */
 export const readPackages = async (host: Host) => {
@@ -40,11 +45,15 @@ export const readPackages = async (host: Host) => {
   const rpms = install.packages.length ? install.packages : ['etcd']
 
   const status = await host.output(sh`installed_packages ${debs.join(' ')} ${rpms.join(' ')}`)
-  const manager = rows(status, 'manager')[0]?.[0]
+  const manager = ['apt', 'dnf'].find(name => linesOf(status).includes(`manager ${name}`))
   const read = async (name: string): Promise<Package> => {
     const [installed, dpkgStatus] = rows(status, `installed ${name}`)[0] ?? []
     const offered = matches(installed) ? '' : await host.output(sh`available_versions ${manager!} ${name}`)
-    const versions = [...new Set([rows(offered, `available ${name}`), installed ?? []].flat(2))]
+    const versions = [
+      ...new Set(
+        [...rows(offered, `available ${name}`).map(([version]) => version!), installed ?? []].flat(),
+      ),
+    ]
     const isHeld = dpkgStatus?.startsWith('h') ?? linesOf(status).includes(`locked ${name}`)
     return { name, installed, isHeld, versions, wanted: [installed, ...versions].find(matches) }
   }

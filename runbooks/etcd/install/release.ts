@@ -1,11 +1,11 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { usage } from '../../../lib/errors/problem.ts'
+import { refused, usage } from '../../../lib/errors/problem.ts'
+import { asName, hasForm, isPath, VERSION } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { asWord } from '../cluster/answers.ts'
 import { inspectMember } from '../cluster/state.ts'
 import { commandOf } from '../config/formats.ts'
 import { type Architecture, archiveName, expectedSha256 } from '../inventory/checksums.ts'
@@ -15,12 +15,12 @@ import { supports } from '../inventory/releases.ts'
 import { BINARIES } from './manifest.ts'
 
 /** The architectures of etcd's releases, by the output of `uname -m`. */
-export const ARCHITECTURES: Record<string, Architecture> = {
-  x86_64: 'amd64',
-  aarch64: 'arm64',
-  ppc64le: 'ppc64le',
-  s390x: 's390x',
-}
+export const ARCHITECTURES = new Map<string, Architecture>([
+  ['x86_64', 'amd64'],
+  ['aarch64', 'arm64'],
+  ['ppc64le', 'ppc64le'],
+  ['s390x', 's390x'],
+])
 
 /** The binaries of an etcd version. etcdutl came with 3.5. */
 export const binariesOf = (version: string) =>
@@ -30,10 +30,19 @@ export const binariesOf = (version: string) =>
 export const snapshotTool = (cluster: ClusterSpec): string =>
   binary(cluster, supports(cluster.etcd.version, 'etcdutl') ? 'etcdutl' : 'etcdctl')
 
-/** An unknown architecture keeps its name from `uname -m`. */
+/** `machine` is the output of `uname -m`. */
+export const notReleasedFor = (machine: string, where = '') =>
+  refused(`etcd is not released for ${asName(machine)}${where}`, {
+    because: `its archives are for ${[...ARCHITECTURES.values()].join(', ')}`,
+    next: 'use another machine',
+  })
+
+/** @throws Problem exit 5 if etcd has no archive for the host */
 export const architectureOf = async (host: Host): Promise<Architecture> => {
   const machine = (await host.output('uname -m || read_failed uname')) ?? 'x86_64'
-  return ARCHITECTURES[machine] ?? (asWord(machine) as Architecture)
+  const architecture = ARCHITECTURES.get(machine)
+  if (!architecture) throw notReleasedFor(machine, `, which ${host.name} has`)
+  return architecture
 }
 
 /** Where a host gets the archive of `etcd.version`: from one of `urls`, or as an upload. @throws Problem exit 2 */
@@ -73,7 +82,7 @@ export const requireArchive = (cluster: ClusterSpec): void => {
     const sha256 = expectedSha256(cluster, architecture)
     return from === 'push' ? localArchive(cluster, architecture) : sha256
   }
-  if (!Object.values(ARCHITECTURES).some(one => attempt(() => requireFor(one)))) requireFor('amd64')
+  if (![...ARCHITECTURES.values()].some(one => attempt(() => requireFor(one)))) requireFor('amd64')
 }
 
 /**
@@ -83,11 +92,14 @@ export const requireArchive = (cluster: ClusterSpec): void => {
 export const installedEtcd = async (host: Host) => {
   const { cluster, settingsTexts } = await inspectMember(host)
   const [inUnit] = commandOf(settingsTexts[unitFile] ?? '')
+    .slice(0, 1)
+    .filter(isPath)
   const path = inUnit ?? binary(cluster, 'etcd')
   const inPath = /\/(\d+\.\d+\.\d+)\/etcd$/.exec(path)?.[1]
   const found = inPath
     ? inUnit && inPath
     : /^etcd Version: (\S+)/m.exec((await host.output(sh`${path} --version`)) ?? '')?.[1]
-  const version = asWord(found ?? cluster.etcd.version)
-  return { path, version, isAssumed: !found, etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }
+  const isAssumed = !hasForm(found, VERSION)
+  const version = isAssumed ? cluster.etcd.version : found!
+  return { path, version, isAssumed, etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }
 }

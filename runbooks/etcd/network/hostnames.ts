@@ -1,9 +1,9 @@
 import { isIP } from 'node:net'
 import { block, file } from '../../../lib/resources/files.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { asWord } from '../cluster/answers.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 
 /** The host name, now and after a reboot (hostname(5)). */

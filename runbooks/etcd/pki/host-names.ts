@@ -1,4 +1,3 @@
-import { isIP } from 'node:net'
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import { sourceTowards } from '../../../lib/resources/network.ts'
 import { gather } from '../../../lib/steps/facts.ts'
@@ -28,7 +27,7 @@ import { wantedCas } from './trusted-cas.ts'
 const sourceAddresses = async (host: Host): Promise<string[]> => {
   const peers = host.cluster.members.filter(({ machine }) => machine !== host.machine)
   const sources = await Promise.all(peers.map(({ peerAddress }) => sourceTowards(host, peerAddress)))
-  return [...new Set(sources.flatMap((source = '') => (isIP(source) ? normalizeAddress(source) : [])))].sort()
+  return [...new Set(sources.flatMap(source => (source ? normalizeAddress(source) : [])))].sort()
 }
 
 /** Certificates are public, so a host can show any. Only a certificate for this member counts, without the names of other hosts. */

@@ -34,7 +34,7 @@ export type Recorded = {
 }
 
 const LINE =
-  /^(?:(load-balancer|client|ca):([\w.@-]+)|([a-z\d-]+) ([\w.:-]+)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?( unconfirmed)?$/gm
+  /^(?:(load-balancer|client|ca):(\w[\w.@-]*)|([a-z\d][a-z\d-]*) ([\w:][\w.:-]*)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?( unconfirmed)?$/gm
 
 /** Invalid lines are ignored. Only the fingerprint of a CA can start with a zero byte. */
 export const parseRecord = (text = ''): Recorded[] =>

@@ -1,10 +1,11 @@
 import { X509Certificate } from 'node:crypto'
 import { isIP, isIPv6 } from 'node:net'
 import { type Problem, paste, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { validUrls } from '../../../lib/steps/answers.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { linesOf, names, oneLine } from '../../../lib/util/text.ts'
+import { linesOf, names } from '../../../lib/util/text.ts'
 import { hostIn } from '../cluster/member-list.ts'
 import { type Member, tlsPhaseFor } from '../cluster/state.ts'
 import { clientScheme, peerScheme, type TlsPhase } from '../config/etcd-yaml.ts'
@@ -55,9 +56,13 @@ const lookUpRecords = async ({ cluster, output }: Host) => {
   return {
     // An entry is `0=https://etcd1.example.com:2380`.
     peers: unique(
-      log.flatMap(line => line['found-cluster'] ?? []).map(entry => oneLine(entry).replace(/^.*?=/, '')),
+      log
+        .flatMap(line => line['found-cluster'] ?? [])
+        .map(entry => validUrls(String(entry).replace(/^.*?=/, ''))[0] ?? '(an invalid name)'),
     ),
-    clients: log.flatMap(({ msg, endpoints = [] }) => (msg?.startsWith('discovered') ? endpoints : [])),
+    clients: log.flatMap(({ msg, endpoints = [] }) =>
+      String(msg).startsWith('discovered') ? validUrls(endpoints) : [],
+    ),
     errors: log.flatMap(
       line => (line['found-cluster'] && line.error?.replace(/^.*?lookup /, 'lookup ')) || [],
     ),

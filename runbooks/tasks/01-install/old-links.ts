@@ -1,4 +1,5 @@
 import { file, MANAGED, noFile } from '../../../lib/resources/files.ts'
+import { isPath } from '../../../lib/steps/answers.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -23,7 +24,7 @@ export async function leaveOldBin(host: Host): Promise<Resource[]> {
   const { cluster } = host
   const profile = await host.text(profileFile)
   const old = profile?.includes(MANAGED) && /PATH=\$PATH:(\/[\w./-]+);/.exec(profile)?.[1]
-  if (!old || old === cluster.install.bin) return []
+  if (!isPath(old) || old === cluster.install.bin) return []
   // Two paths can name one directory, such as /bin and /usr/bin.
   if (await host.output(sh`[ ${old} -ef ${cluster.install.bin} ] && echo same`)) return []
   const wrapper = await host.text(`${old}/etcdctls`)

@@ -6,6 +6,7 @@ import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { databaseFileSize, inventoryQuota, overQuota, quotaIn, quotaValue } from '../../etcd/cluster/quota.ts'
 import { inspectMember, inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
+import { ETCD_USER } from '../../etcd/inventory/paths.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
 import { staging } from './staging.ts'
 
@@ -73,5 +74,5 @@ export const raisedQuota = async (host: Host): Promise<Resource[]> => {
     QUOTA_SETTING,
     (_, key) => key + quotaValue(inventoryQuota(cluster)),
   )
-  return [file(path, withHeader(text), await host.file(path))]
+  return [file(path, withHeader(text), style === 'flags' ? {} : { group: ETCD_USER, mode: '0640' })]
 }

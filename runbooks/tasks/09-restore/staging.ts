@@ -1,6 +1,6 @@
 import type { Advice } from '../../../lib/errors/problem.ts'
+import { INTEGER, parseJson } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import { INTEGER, parseJson } from '../../etcd/cluster/answers.ts'
 import { NEW_CLUSTER, type NewCluster } from '../../etcd/cluster/marker.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, restoreStaging } from '../../etcd/inventory/paths.ts'

@@ -1,8 +1,9 @@
+import { posix } from 'node:path'
 import { type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { isPath } from '../../../lib/steps/answers.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { command } from '../../../lib/util/quote.ts'
 import { type ClusterState, type Member, serving } from '../../etcd/cluster/state.ts'
 import { runningVersions } from '../../etcd/cluster/versions.ts'
 import { dataDirectory, revokedFile } from '../../etcd/inventory/paths.ts'
@@ -98,15 +99,13 @@ export const incompatibleSetting = async (member: Member): Promise<Problem | und
         'then upgrade',
       ],
     })
-  const crl = settings['peer-crl-file']
-  if (crl && crl !== revokedFile && (await member.text(crl))?.startsWith('-----BEGIN'))
-    return refused(`etcd 3.6 cannot read the revocation list ${crl} on ${name}, and would reject all peers`, {
-      because: 'the list is in PEM format, and etcd 3.6 reads only DER',
-      next: onHost(
-        member,
-        command`openssl crl -in ${crl} -outform DER -out ${crl}.der && mv ${crl}.der ${crl}`.command,
-      ),
-    })
+  const crl = settings['peer-crl-file'] && posix.resolve('/', settings['peer-crl-file'])
+  if (!crl || crl === revokedFile || !(await member.text(crl))?.startsWith('-----BEGIN')) return
+  const file = isPath(crl) ? crl : 'FILE'
+  return refused(`etcd 3.6 cannot read the revocation list ${crl} on ${name}, and would reject all peers`, {
+    because: 'the list is in PEM format, and etcd 3.6 reads only DER',
+    next: onHost(member, `openssl crl -in ${file} -outform DER -out ${file}.der && mv ${file}.der ${file}`),
+  })
 }
 
 /** Keys of the v2 API in the newest raft snapshot of a 3.5 member (etcd docs, "Upgrade etcd from v3.5 to v3.6"). */

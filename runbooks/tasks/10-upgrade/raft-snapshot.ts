@@ -1,5 +1,6 @@
 import { notice, runbookCommand } from '../../../lib/errors/problem.ts'
 import { file, withHeader } from '../../../lib/resources/files.ts'
+import { isPath } from '../../../lib/steps/answers.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
@@ -20,6 +21,7 @@ const needsSnapshot = async (member: Member): Promise<boolean> => {
 
   // The names start with the raft term and index.
   const newest = linesOf(await member.output(hasRaftSnapshot(member)))
+    .filter(isPath)
     .sort()
     .at(-1)
   if (!newest || target === 6) return !newest

@@ -1,8 +1,8 @@
 import { warning } from '../../../lib/errors/problem.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { describeUsers } from '../../etcd/clients/users.ts'
-import { asWord } from '../../etcd/cluster/answers.ts'
 import { markOpenWatches } from '../../etcd/service/revoke.ts'
 import type { Loss, UserResource } from './user-resources.ts'
 

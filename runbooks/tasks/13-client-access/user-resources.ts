@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { asWord } from '../../../lib/steps/answers.ts'
 import type { Change } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
@@ -20,7 +21,6 @@ import {
 } from '../../etcd/clients/passwords.ts'
 import { excessRights } from '../../etcd/clients/rights.ts'
 import { adminUsers, isAuthEnabled, readUsersAndRoles, unlistedUsers } from '../../etcd/clients/users.ts'
-import { asWord } from '../../etcd/cluster/answers.ts'
 import type { Access } from '../../etcd/inventory/cluster.ts'
 import { ADMIN_USER } from '../../etcd/pki/profiles.ts'
 
@@ -94,7 +94,8 @@ function user(name: string, access: Access): UserResource {
     if (!access.all) commands.push(...updateRole(role, permissionsFor(access), roles.get(role)))
     if (!granted.includes(role)) commands.push(sh`etcdctl user grant-role ${name} ${role}`)
     for (const other of granted)
-      if (other !== role && name !== ADMIN_USER) commands.push(sh`etcdctl user revoke-role ${name} ${other}`)
+      if (other !== role && name !== ADMIN_USER)
+        commands.push(sh`etcdctl user revoke-role -- ${name} ${other}`)
     const isRejected = folder && users.has(name) && (await isPasswordRejected(member, folder))
     if (isRejected) commands.push(resetPassword(folder))
     const hasOldPassword =
@@ -125,9 +126,12 @@ function updateRole(role: string, wanted: Permission[], current?: Permission[]):
   for (const { type, range } of wanted)
     if (!current?.some(old => isDeepStrictEqual(old, { type, range })))
       commands.push(sh`etcdctl role grant-permission ${role} ${type} ${range}`)
-  for (const { range } of current ?? [])
-    if (!wanted.some(kept => isDeepStrictEqual(kept.range, range)))
-      commands.push(sh`etcdctl role revoke-permission ${role} ${range}`)
+  for (const { range } of current ?? []) {
+    if (wanted.some(kept => isDeepStrictEqual(kept.range, range))) continue
+    // A key can start with a dash.
+    const operands = range[1] === '--from-key' ? [range[1], '--', role, range[0]!] : ['--', role, ...range]
+    commands.push(sh`etcdctl role revoke-permission ${operands}`)
+  }
   return commands
 }
 

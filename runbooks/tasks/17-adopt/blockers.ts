@@ -28,12 +28,13 @@ export const asOneRefusal = async (...checks: Problems[]): Promise<Problem[]> =>
   const problems = [...new Map((await allProblems(checks)).map(one => [one.message, one])).values()]
   const failures = problems.filter(({ level }) => level === 'fail')
   if (failures.length < 2) return problems
-  const refusal = refused(failures.map(({ message }) => message).join('\n'), {
+  // A cause can have the raw text of a host, so it stays out of the advice.
+  const lines = failures.map(({ message, details: { because } }) =>
+    because ? `${message}: ${because}` : message,
+  )
+  const refusal = refused(lines.join('\n'), {
     output: failures.flatMap(({ details }) => details.output ?? []).join('\n') || undefined,
-    next: failures.map(({ message, details: { because, next } }, at) => [
-      `${at + 1}. ${message}${because ? `: ${because}` : ''}.`,
-      next,
-    ]),
+    next: failures.map(({ message, details }, at) => [`${at + 1}. ${message}.`, details.next]),
   })
   return [...problems.filter(one => !failures.includes(one)), refusal]
 }

@@ -7,13 +7,13 @@ import {
 } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { isPath } from '../../../lib/steps/answers.ts'
 import { type ResourcesOf, showDrift } from '../../../lib/steps/ensure.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
 import { demotionRisk } from '../../etcd/clients/patroni.ts'
-import { asWord } from '../../etcd/cluster/answers.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { KUBERNETES_ETCD_PATHS, otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import { type ClusterState, inspect, type Member } from '../../etcd/cluster/state.ts'
@@ -61,7 +61,7 @@ const howToRename = async (member: Member, unit: string): Promise<Advice> => {
 
 /** The lines of the file that defines etcd.service, without its drop-ins. */
 export const oldUnitLines = async ({ service: { FragmentPath }, text }: Member) =>
-  unitLines((FragmentPath && (await text(FragmentPath))) || '')
+  unitLines((isPath(FragmentPath) && (await text(FragmentPath))) || '')
 
 /** Whether the old etcd can still use its data once that belongs to the etcd user. False if it no longer runs. */
 export const keepsAccess = ({ unmanaged }: Member): boolean =>
@@ -71,7 +71,7 @@ export const keepsAccess = ({ unmanaged }: Member): boolean =>
 const userWouldLoseAccess = async (member: Member, { user }: UnmanagedProcess) => {
   const lines = await oldUnitLines(member)
   if (lines.includes(`User=${user}`) && !lines.some(line => line.startsWith('DynamicUser='))) return
-  return refused(`${member.name} runs etcd as ${asWord(user)}`, {
+  return refused(`${member.name} runs etcd as ${user}`, {
     because: 'the unit file does not name that account, so a rollback could not return the data to it',
     next: `run it as ${ETCD_USER} or root`,
   })
@@ -140,7 +140,7 @@ export const notAdoptable = (member: Member): Problems => {
 const lacksClientAuth = async ({ unmanaged, text }: Member): Promise<string | undefined> => {
   const [path] = clientPairPaths(unmanaged!)
   const purposes = path && inspectCertificate((await text(path)) ?? '')?.purposes
-  if (String(purposes) === 'serverAuth') return `${asWord(path)} lacks clientAuth in its extended key usage`
+  if (String(purposes) === 'serverAuth') return `${path} lacks clientAuth in its extended key usage`
 }
 
 /** `endpoint status` prints an error of TLS. It needs no login in older versions, but only root may list the roles. */
@@ -159,7 +159,7 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
     })
   if (/etcdserver: (user name|permission denied)/.test(errors)) {
     const path = await output('find_etcdctl && echo "$etcdctl"')
-    const disable = [asWord(path ?? 'etcdctl'), ...etcdctl.slice(1), '--user=root', 'auth', 'disable']
+    const disable = [isPath(path) ? path : 'etcdctl', ...etcdctl.slice(1), '--user=root', 'auth', 'disable']
     return refused(`${name} has authentication on, and the runbooks cannot log in`, {
       because: 'they use the certificate of the member, never a password',
       next: [

@@ -1,8 +1,8 @@
 import { dirname } from 'node:path'
 import { type Problems, refused } from '../../../lib/errors/problem.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import { hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { asWord } from '../../etcd/cluster/answers.ts'
 import { readMounts } from '../../etcd/cluster/disk-space.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
 import {
@@ -60,7 +60,7 @@ export const otherFileSystem = (member: Member): Problems => {
   ]
   return moves.map(async ([key, from, to]) => {
     if (!from || !to || (await canRename(member, from, to))) return
-    return refused(`${key} is on another file system than ${asWord(from)} on ${name}`, {
+    return refused(`${key} is on another file system than ${from} on ${name}`, {
       because: 'an adoption renames the data, and does not copy it',
       next: `set ${key} to a directory on the file system at ${asWord(await mountPointOf(member, from))}`,
     })

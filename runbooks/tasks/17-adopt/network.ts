@@ -4,11 +4,10 @@ import { addressesOf, listeners } from '../../../lib/resources/network.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter, listed } from '../../../lib/util/text.ts'
-import { asWord, validUrls } from '../../etcd/cluster/answers.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { hostIn } from '../../etcd/cluster/member-list.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
-import type { UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import { type UnmanagedProcess, urlsIn } from '../../etcd/cluster/unmanaged-process.ts'
 import { DNS_TIMEOUT } from '../../etcd/health/preflight/network.ts'
 import { LOOPBACK_PEER } from '../../etcd/inventory/formats.ts'
 
@@ -22,7 +21,7 @@ export const isLocal = (address: string): boolean => isLoopback(address) || WILD
 
 /** The addresses that the process binds to, without loopback. */
 const boundAddresses = ({ settings }: UnmanagedProcess, side: 'client' | 'peer' | 'metrics'): string[] =>
-  validUrls(settings[`listen-${side}-urls`]?.match(/https?:\/\/[^,\s/]+/g))
+  urlsIn(settings[`listen-${side}-urls`])
     .map(hostIn)
     .filter(address => !isLoopback(address))
 
@@ -89,7 +88,7 @@ export const newNetwork = (member: Member): Problems => {
         ])
       : refused(`${name} serves clients only on loopback`, {
           because: `a managed member also listens on ${member.address}, and ${NO_NEW_NETWORK}`,
-          next: `if that network may reach etcd, add a URL with that address to listen-client-urls and advertise-client-urls (${asWord(unmanaged.source)}). Then restart the member`,
+          next: `if that network may reach etcd, add a URL with that address to listen-client-urls and advertise-client-urls (${unmanaged.source}). Then restart the member`,
         }),
     opens('peers', allowed.peerAddress, member.peerAddress, correct('peerAddress')),
     cluster.monitoring.from.length > 0 &&

@@ -1,15 +1,15 @@
 import { isIP } from 'node:net'
 import { dirname } from 'node:path'
 import { type Problem, warning } from '../../../lib/errors/problem.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
-import { asWord } from '../../etcd/cluster/answers.ts'
 import { hostIn } from '../../etcd/cluster/member-list.ts'
 import { otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
-import type { UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import { type UnmanagedProcess, urlsIn } from '../../etcd/cluster/unmanaged-process.ts'
 import { unitLines } from '../../etcd/config/formats.ts'
 import { renderUnit } from '../../etcd/config/unit.ts'
 import { LOG_STREAMS, unitDropInDirectory } from '../../etcd/inventory/paths.ts'
@@ -22,8 +22,6 @@ import { isOn } from './settings.ts'
 type Identity = Pick<Member, 'name' | 'address'>
 
 const LOOPBACK = ['127.0.0.1', 'localhost', '::1']
-
-const urlsIn = (list = '') => list.split(',').filter(url => /^\s*http/.test(url))
 
 const changesForClients = (
   { address }: Identity,

@@ -1,9 +1,9 @@
 import { type Problems, refused } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { asWord, isPath } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
-import { asWord } from '../../etcd/cluster/answers.ts'
 import { type Mount, readMounts, volumesOf } from '../../etcd/cluster/disk-space.ts'
 import { REMOTE } from '../../etcd/health/preflight/disks.ts'
 
@@ -32,6 +32,7 @@ const WRONG_SOURCE = /unreachable.{0,200} source: (\/|[A-Z]+=).*|(?<!\S)\S+ does
 
 const failingMount = async (machine: Host, path: string, mounts: Mount[]) => {
   const shown = asWord(path)
+  const operand = path === '/' || isPath(path) ? path : 'MOUNT_POINT'
   const because = 'if a mount fails, the machine boots into emergency mode, without ssh'
   // The path may be a link.
   const isMounted =
@@ -42,7 +43,7 @@ const failingMount = async (machine: Host, path: string, mounts: Mount[]) => {
       because,
       next: [
         'if the machine can do without it, add the option nofail to its line in /etc/fstab. Otherwise test that line:',
-        onHost(machine, `mount ${shown}`),
+        onHost(machine, `mount ${operand}`),
       ],
     })
 
@@ -57,7 +58,7 @@ const failingMount = async (machine: Host, path: string, mounts: Mount[]) => {
     output,
     next: [
       'correct that line. To see what is mounted now:',
-      onHost(machine, `findmnt -o SOURCE,UUID,FSTYPE ${shown}`),
+      onHost(machine, `findmnt -o SOURCE,UUID,FSTYPE ${operand}`),
     ],
   })
 }

@@ -11,11 +11,12 @@ import {
 import { textOf } from '../../../lib/resources/local-files.ts'
 import { packageManager } from '../../../lib/resources/packages.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { asName } from '../../../lib/steps/answers.ts'
 import { BOOT_ID } from '../../../lib/steps/boot.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { command, quote } from '../../../lib/util/quote.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import { clientsOf } from '../../etcd/clients/endpoints.ts'
 import {
@@ -86,10 +87,11 @@ export const unfinishedPackageUpgrade = async (machine: Host): Promise<Problem |
 export const keptBack = async (machine: Host): Promise<Problem | undefined> => {
   const packages = linesOf(await machine.output('kept_back_packages'))
   if (!packages.length) return
+  const valid = packages.filter(name => name === asName(name))
   return warning(`apt does not upgrade ${listed(packages)} on ${machine.name}`, {
     next: [
       'to see what their upgrade needs:',
-      onHost(machine, `apt-get --simulate install ${packages.map(quote).join(' ')}`),
+      onHost(machine, `apt-get --simulate install ${valid.join(' ')}`),
     ],
   })
 }

@@ -1,6 +1,5 @@
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import { asWord } from '../../etcd/cluster/answers.ts'
 import { CORRECT_ADDRESS } from '../../etcd/cluster/identity.ts'
 import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
@@ -18,7 +17,7 @@ export const notThisMember = (member: Member): Problem | undefined => {
   }
   for (const [key, path] of Object.entries(expected))
     if (settings?.[key] && settings[key] !== path)
-      return refused(`${name} has its data in ${asWord(settings[key])}, not in ${path}`, {
+      return refused(`${name} has its data in ${settings[key]}, not in ${path}`, {
         next: "correct the member's name, etcd.dataBase or etcd.walBase in the inventory",
       })
 }

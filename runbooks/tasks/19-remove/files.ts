@@ -1,5 +1,6 @@
 import { basename, dirname } from 'node:path'
 import { file, isManaged, sha256, UNITS } from '../../../lib/resources/files.ts'
+import { isPath } from '../../../lib/steps/answers.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -26,7 +27,9 @@ const TIMER_STAMP = `/var/lib/systemd/timers/stamp-${paths.backupTimer}`
 
 /** The names in a directory that match a shell pattern, as paths. */
 export const pathsIn = async (host: Host, directory: string, pattern: string): Promise<string[]> =>
-  linesOf(await host.output(sh`find -H ${directory} -mindepth 1 -maxdepth 1 -name ${pattern}`)).sort()
+  linesOf(await host.output(sh`find -H ${directory} -mindepth 1 -maxdepth 1 -name ${pattern}`))
+    .filter(path => isPath(path) && dirname(path) === directory)
+    .sort()
 
 /** Removes a managed file or link, and restores the file that it replaced. Anything else at that path stays. */
 const asBefore =
@@ -96,7 +99,7 @@ const binaries = async (host: Host): Promise<Resource[]> => {
   const link = (name: (typeof BINARIES)[number]) =>
     linkAsBefore(`${bin}/${name}`, async to => {
       if (to === paths.program(name)) return Boolean(await host.file(paths.manifestFile(host.cluster)))
-      if (!to.startsWith(`${directory}/3.`)) return false
+      if (!isPath(to) || !to.startsWith(`${directory}/3.`)) return false
       return Boolean(await hasManifest(dirname(to))) || !(await host.file(dirname(to)))
     })
   const release = (path: string) => deletedIf(path, () => hasManifest(path), sh`remove_release ${path}`)

@@ -40,7 +40,8 @@ export const running = async (backupError?: string) => {
       if (/^dd if=\S+\.db /.test(script)) return withChecksum('keys').toString('latin1')
       if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)
       const removed = [...m.files.keys()].find(path => path.includes('.removed-'))
-      if (script.endsWith("-name 'etcd3.etcd.*'")) return `etcd3.etcd.before-1\n${removed ?? ''}`
+      if (script.endsWith("-name 'etcd3.etcd.*'"))
+        return `/var/lib/etcd/etcd3.etcd.before-1\n${removed ?? ''}`
       if (script.includes('.removed-*')) return removed
       if (script.includes('.server-?'))
         return [...m.files.keys()].filter(path => /\.server-\w+$/.test(path)).join('\n')

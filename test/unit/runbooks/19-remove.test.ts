@@ -50,7 +50,7 @@ test('19 keeps the data and unmanaged files, and blocks a restored unit, also af
   ])
   assert.equal(files.get(paths.unitFile)?.text, 'old unit')
   assert.match(reference.state(), /etcd3\.etcd\.removed-\w+\/member/)
-  assert.match(JSON.stringify(reference.events), /"data","etcd3.etcd.before-1"/)
+  assert.match(JSON.stringify(reference.events), /"data",".var.lib.etcd.etcd3.etcd.before-1"/)
   assert.equal(await reference.run(remove), 0)
 
   const result = (w: World) => w.state().replace(/removed-\d\w+/g, '')

@@ -1,6 +1,7 @@
-import { dirname } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { notice, type Problem, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
+import { asWord, isPath } from '../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { quote } from '../../../../lib/util/quote.ts'
@@ -83,10 +84,13 @@ const manualMounts = async (member: Member) =>
       sh`manual_mounts ${directoriesOf(member).map(({ path }) => path)} || read_failed manual_mounts`,
     ),
   ).map(path =>
-    warning(`${path} is mounted, but is not in /etc/fstab`, {
+    warning(`${asWord(path)} is mounted, but is not in /etc/fstab`, {
       kind: NEXT_BOOT,
       because: "etcd's files on it would be missing after a reboot",
-      next: ['add this disk to /etc/fstab:', onHost(member, `findmnt -o UUID,TARGET,FSTYPE ${quote(path)}`)],
+      next: [
+        'add this disk to /etc/fstab:',
+        onHost(member, `findmnt -o UUID,TARGET,FSTYPE${isPath(path) ? ` ${path}` : ''}`),
+      ],
     }),
   )
 
@@ -165,10 +169,11 @@ const linkedData = (member: Member) =>
   [{ path: member.cluster.etcd.dataBase }, ...directoriesOf(member).filter(isData)].map(async ({ path }) => {
     const file = await member.file(path)
     if (file?.type !== 'link') return
+    const target = resolve(path, '..', file.target ?? '')
     return refused(`${path} is a link to ${file.target}`, {
       because: 'if the disk behind the link is missing, etcd starts without its data',
       next: canChoosePaths(member)
-        ? `mount that disk on ${path} instead, or set etcd.dataBase (or etcd.walBase) to ${file.target}`
+        ? `mount that disk on ${path} instead${isPath(target) ? `, or set etcd.dataBase (or etcd.walBase) to ${target}` : ''}`
         : [`mount that disk on ${path} instead, while this member is stopped.`, MOVE_DATA],
     })
   })

@@ -3,10 +3,10 @@ import type { Advice } from '../../../../lib/errors/advice.ts'
 import { notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
 import { addressesOf, interfaceWith, listeners, sourceTowards } from '../../../../lib/resources/network.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
+import { asWord } from '../../../../lib/steps/answers.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { linesOf, oneLine } from '../../../../lib/util/text.ts'
-import { asWord } from '../../cluster/answers.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { hostsOf, portsOf } from '../../inventory/cluster.ts'
 import { firewallDirectory } from '../../inventory/paths.ts'
@@ -209,8 +209,8 @@ const otherFirewalls = async (host: Host) => {
       onHost(host, 'systemctl disable --now firewalld'),
     ],
   }
-  return linesOf(active)
-    .filter(other => other !== tool)
+  return Object.keys(advice)
+    .filter(other => other !== tool && linesOf(active).includes(other))
     .map(other =>
       refused(`${other} is on`, { because: `it can block ports that ${tool} allows`, next: advice[other] }),
     )

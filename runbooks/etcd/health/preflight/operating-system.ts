@@ -1,12 +1,12 @@
 import { runbookCommand } from '../../../../lib/errors/advice.ts'
 import { notice, Problem, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
+import { asWord } from '../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { bytes, linesOf } from '../../../../lib/util/text.ts'
-import { asWord } from '../../cluster/answers.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
-import { ARCHITECTURES } from '../../install/release.ts'
+import { ARCHITECTURES, notReleasedFor } from '../../install/release.ts'
 import { expectedSha256 } from '../../inventory/checksums.ts'
 import { haproxyUnit, releaseDirectory, UNIT } from '../../inventory/paths.ts'
 import { supports } from '../../inventory/releases.ts'
@@ -184,12 +184,8 @@ const noReleaseArchive = async (member: Member) => {
   if (member.isInstalled || member.cluster.install.from === 'package') return
   const machine = await member.output('uname -m')
   if (!machine) return
-  const architecture = ARCHITECTURES[machine]
-  if (!architecture)
-    return refused(`etcd is not released for ${asWord(machine)}`, {
-      because: `its archives are for ${Object.values(ARCHITECTURES).join(', ')}`,
-      next: 'use another machine',
-    })
+  const architecture = ARCHITECTURES.get(machine)
+  if (!architecture) return notReleasedFor(machine)
   const { version } = member.cluster.etcd
   if (!supports(version, 'allArchitectures') && !['amd64', 'ppc64le'].includes(architecture))
     return refused(`the archive of etcd ${version} does not run on ${architecture}`, {

@@ -201,3 +201,18 @@ test('no advice renames the data of an etcd that runs outside of the unit', asyn
     assert.doesNotMatch(advice, /mv |start/)
   }
 })
+
+test('the advice for a host has only the plain paths that this host has reported', async () => {
+  const { details } = await refusal(
+    otherEtcd('active', 'other /etc', 'etcdctl ../x', 'tls --debug'),
+    otherEtcd('active'),
+    otherEtcd('active', 'other /a/../b'),
+  )
+  const advice = adviceText(details.next)
+  assert.deepEqual(advice.match(/^ssh \S+|(?<=mv )\S+(?=.member )/gm)!.slice(-8), [
+    ...['ssh 10.0.0.11', '/var/lib/etcd', '/etc'],
+    ...['ssh 10.0.0.12', '/var/lib/etcd'],
+    ...['ssh 10.0.0.13', '/var/lib/etcd', 'DIRECTORY'],
+  ])
+  assert.doesNotMatch(advice, /\.\.|--debug/)
+})

@@ -100,7 +100,7 @@ test('an unlisted user is reported until it is listed, or deleted after a questi
   assert.equal(await found(w), '', 'a user has no effect while authentication is off')
   w.demo.access = TEAMS
   await w.run(access)
-  assert.match(await found(w), /^fail .*backdoor, legacy and --x\?y.*unmanagedUsers: .*--revoke-unlisted/s)
+  assert.match(await found(w), /^fail .*backdoor, legacy and \?-x\?y.*unmanagedUsers: .*--revoke-unlisted/s)
   for (const option of ['--dry-run', '--yes'])
     await assert.rejects(w.run(all, [option]), { exit: 5, message: /backdoor/ })
   assert.ok(etcd.users.has('backdoor'))

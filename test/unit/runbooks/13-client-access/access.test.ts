@@ -59,6 +59,20 @@ test('permissions follow the inventory, and unmanaged users stay', async () => {
   assert.deepEqual(etcd.users.get('somebody'), ['else'])
 })
 
+test('a role or a key that starts with a dash is revoked as an operand, and so is the range of all keys', async () => {
+  const { w, etcd } = await site()
+  await w.run(access)
+  etcd.users.get('reports')!.push('--help')
+  etcd.roles.get('reports')!.push(['read', '--endpoints=x', ''], ['read', '\0', '\0'])
+  w.onRequest((_, { text }) => assert.ok(!text.includes('revoke-role'), text))
+  const { message } = await w.run(access).catch(error => error)
+  assert.deepEqual(message.match(/(?<=etcdctl \w+ )revoke.*/g), [
+    'revoke-permission -- reports --endpoints=x',
+    "revoke-permission --from-key -- reports ''",
+    'revoke-role -- reports --help',
+  ])
+})
+
 test('a removed client is revoked on every member, after a kill at any point', async () => {
   const prepare = async () => {
     const { w, demo, ...rest } = await site()

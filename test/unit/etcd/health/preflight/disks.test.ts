@@ -92,9 +92,11 @@ test('an /etc/hosts that is a mount is refused only when it is to be written', a
 test('a data directory must not be a link', async () => {
   const found = await onlyFinding({ etcd1: { files: { '/var/lib/etcd': '/mnt/big disk' } } })
   assert.equal(found.message, '/var/lib/etcd is a link to /mnt/big disk')
+  assert.equal(adviceText(found.next), 'mount that disk on /var/lib/etcd instead')
+  const plain = await onlyFinding({ etcd1: { files: { '/var/lib/etcd': '../../mnt/big' } } })
   assert.match(
-    adviceText(found.next),
-    /^mount that disk on \/var\/lib\/etcd instead, or set .* to \/mnt\/big disk$/,
+    adviceText(plain.next),
+    /^mount that disk on \/var\/lib\/etcd instead, or set .* to \/mnt\/big$/,
   )
 })
 

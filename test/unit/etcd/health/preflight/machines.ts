@@ -64,7 +64,7 @@ export const system = (id: string, like = '') => ({
 })
 
 /** A healthy machine. */
-const clean = ({ name, address }: HostSpec): Required<Machine> => ({
+const clean = ({ name, address, addresses }: HostSpec): Required<Machine> => ({
   texts: {
     '/etc/os-release': 'PRETTY_NAME="Debian GNU/Linux 12 (bookworm)"\nID=debian\nVERSION_ID="12"\n',
     '/proc/1/comm': 'systemd\n',
@@ -79,7 +79,7 @@ const clean = ({ name, address }: HostSpec): Required<Machine> => ({
     'command -v "$tool"': '',
     'uname -m': 'x86_64',
     'ip -o addr': `1: lo    inet 127.0.0.1/8\n2: eth0    inet ${address}/24\n2: eth0    inet6 fe80::1/64`,
-    'route get': `10.0.0.99 dev eth0 src ${address} uid 0`,
+    'route get': `10.0.0.99 dev eth0 src ${addresses[0] ?? address} uid 0`,
     'ss -H': 'LISTEN 0 128 0.0.0.0:22 0.0.0.0:* users:(("sshd",pid=34,fd=3))',
     'ns/net': 'net:1',
     ...rooms(),

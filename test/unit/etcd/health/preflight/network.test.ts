@@ -67,7 +67,7 @@ test('routes are not checked without ip, on load balancers, or within a machine'
 })
 
 test('a name that some host can’t resolve, or resolves to another machine, ends the run', async () => {
-  const named = withMember(2, { address: 'c.example', peerAddress: 'c.example' })
+  const named = withMember(2, { address: 'c.example', peerAddress: 'c.example', addresses: ['10.0.0.13'] })
   const resolves = (said?: string) => ({ prints: { resolve_names: said && `c.example ${said}` } })
   const found = { etcd1: resolves('10.0.0.13'), lb1: resolves('10.0.0.13') }
   assert.deepEqual(await brief({ ...found, etcd2: resolves('10.0.0.13') }, named), [])
@@ -80,7 +80,7 @@ test('a name that some host can’t resolve, or resolves to another machine, end
 })
 
 test('a member may resolve its own name to loopback, and the majority of the other hosts is right', async () => {
-  const named = withMember(0, { address: 'a.example', peerAddress: 'a.example' })
+  const named = withMember(0, { address: 'a.example', peerAddress: 'a.example', addresses: ['10.0.0.11'] })
   const to = (answer: string, more = {}) => ({ prints: { resolve_names: `a.example ${answer}`, ...more } })
   const all = { etcd1: to('127.0.1.1'), etcd2: to('10.0.0.11'), etcd3: to('10.0.0.11'), lb1: to('10.0.0.11') }
   assert.deepEqual(await brief(all, named), [])
