@@ -154,8 +154,13 @@ export const followingAdvice = (
       if (!(error instanceof Problem) || error.exit !== EXIT.refused) throw error
       const refusal = { message: error.message, next: error.details.next }
       const key = JSON.stringify(refusal)
-      // A restic repository cannot be copied.
-      if (!advisedRunbooks(refusal.next).length || followed.has(key) || inventory.backup.elsewhere)
+      // A restic repository and the lies of a host cannot be copied.
+      if (
+        !advisedRunbooks(refusal.next).length ||
+        followed.has(key) ||
+        inventory.backup.elsewhere ||
+        w.isForging()
+      )
         throw error
       followed.add(key)
       // The test's own script may count its calls, so only a real runbook is repeated.

@@ -8,6 +8,7 @@ import type { Connection, Request } from '../../../lib/ssh/connection.ts'
 import type { Result } from '../../../lib/ssh/protocol.ts'
 import { readError } from '../../../lib/ssh/read-error.ts'
 import { describeCall } from '../../../lib/ssh/shell-functions.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
 import { trackProgress } from '../../../lib/steps/progress.ts'
 import { openRun, type Runbook } from '../../../lib/steps/run.ts'
 import { memoize } from '../../../lib/util/functions.ts'
@@ -120,7 +121,8 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
   let hasTerminal = true
   let sending = (_host: HostSpec, _request: Request) => {}
   let isFailing = (_host: HostSpec, _script: string) => false
-  let forged = (_host: HostSpec, _query: string, answer: unknown) => answer
+  let forged: ((host: HostSpec, query: string, honest: unknown) => unknown) | undefined
+  let opened = (_cluster: Cluster) => {}
 
   const of = (host: { machine: string }) => machines.get(host.machine)!
   const etcd = simulateEtcd(cluster, of)
@@ -165,6 +167,11 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
 
   const perform = async (host: HostSpec, { text, files, changes }: Request): Promise<Result> => {
     scripts.push(text)
+    const given = forged?.(host, `change ${text}`, undefined) as Partial<Result> | undefined
+    if (given) {
+      changes!.onExit(given.code ?? 0)
+      return { code: 0, stdout: '', stderr: '', ...given }
+    }
     const printed = { stdout: '', stderr: '' }
     const uploadAt = (word = '') => files.get(word.replace('$SESSION/', ''))
 
@@ -203,7 +210,7 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
         return query.includes('|| read_failed') ? readError(host, query, 'Input/output error') : undefined
       const honest =
         more.query?.(host, query) ?? model.query?.(host, query, of(host)) ?? answer(host.machine, query)
-      return forged(host, query, honest)
+      return forged ? forged(host, query, honest) : honest
     })
     let isLocked = false
     const unlock = () => {
@@ -268,7 +275,9 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     if (!hasTerminal) terminal.prompts = prompter(terminal.options, spec.name, emit, null) as typeof prompts
     needsLock = !terminal.options.dryRun
     const progress = trackProgress(emit)
-    next = await (await openRun(runbook, spec, connector, terminal, progress)).start()
+    const session = await openRun(runbook, spec, connector, terminal, progress)
+    opened(session.cluster)
+    next = await session.start()
     return progress.totals.changed
   }
   return {
@@ -316,7 +325,12 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     failReads: (which: typeof isFailing) => {
       isFailing = which
     },
-    /** Replaces the answers to all queries. `answer` is the honest one. */
+    /** Runs when the hosts of a run are connected. */
+    onOpen: (happens: typeof opened) => {
+      opened = happens
+    },
+    isForging: () => forged !== undefined,
+    /** Replaces the answers to all queries. A `Result` for the query `change SCRIPT` replaces that script. */
     forge: (how: typeof forged) => {
       forged = how
     },

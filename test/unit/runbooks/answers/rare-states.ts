@@ -1,0 +1,83 @@
+import { allProblems } from '../../../../lib/errors/problem.ts'
+import { directory } from '../../../../lib/resources/directories.ts'
+import { HEADER, isAsPackaged } from '../../../../lib/resources/files.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
+import { copyServiceResources } from '../../../../runbooks/etcd/backup/restic/service.ts'
+import { dataParentDirectory } from '../../../../runbooks/etcd/cluster/directories.ts'
+import { uncoveredAddress } from '../../../../runbooks/etcd/cluster/identity.ts'
+import { type Member, startupTask } from '../../../../runbooks/etcd/cluster/state.ts'
+import { isAheadOfLeader } from '../../../../runbooks/etcd/health/data.ts'
+import { explainEtcdctl } from '../../../../runbooks/etcd/health/etcdctl-faults.ts'
+import { divergedMember } from '../../../../runbooks/etcd/health/hashes.ts'
+import { fsyncProblem } from '../../../../runbooks/etcd/health/preflight/disks.ts'
+import { networkProblems } from '../../../../runbooks/etcd/health/preflight/network.ts'
+import { oldResticOn } from '../../../../runbooks/etcd/health/preflight/packages.ts'
+import { installedEtcd } from '../../../../runbooks/etcd/install/release.ts'
+import { installedRules } from '../../../../runbooks/etcd/network/firewall/in-use.ts'
+import { backendsDown } from '../../../../runbooks/etcd/network/haproxy.ts'
+import { hostname } from '../../../../runbooks/etcd/network/hostnames.ts'
+import { virtualIpInUse } from '../../../../runbooks/etcd/network/virtual-ip.ts'
+import { wrongDnsRecords } from '../../../../runbooks/etcd/service/dns-srv.ts'
+import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
+import { incompatibleSetting, passwordsAtRisk, v2Keys } from '../../../../runbooks/tasks/10-upgrade/checks.ts'
+import { detectClients } from '../../../../runbooks/tasks/13-client-access/lockout.ts'
+import { FILE } from '../../simulation/fake-hosts.ts'
+import { pick } from './samples.ts'
+
+// Reads that a runbook reaches only in a rare state. Their checks are called directly.
+
+export const RARE_ANSWERS = {
+  ...pick('look_up_srv', 'resolve_names'),
+  'getent ahosts etcd1': '10.0.0.11',
+  'getent ahosts etcd2': '10.0.0.12',
+  'getent ahosts etcd3': '10.0.0.13',
+  'file /srv/private': { ...FILE, type: 'directory', mode: '0700' },
+  'file /srv/shared': { ...FILE, type: 'directory', mode: '0755' },
+  'lb1 unit haproxy': { ActiveState: 'activating' },
+  'lb1 unit keepalived': {},
+  'lb1 text /etc/keepalived': '',
+  'lb1 output ip -o addr': '',
+  'etcd1 text /etc/systemd/system/etcd.service': `${HEADER}\nExecStart=/usr/bin/etcd --peer-crl-file=/srv/crl`,
+  'etcd2 file /var/lib/etcd/etcd2.etcd/member/wal': undefined,
+  'text /srv/crl': '-----BEGIN',
+  'etcd3 unit etcd.service': { SubState: 'failed' },
+}
+
+/** The member with other facts. */
+const like = (member: Member, facts: object): Member =>
+  Object.create(member, Object.getOwnPropertyDescriptors(facts))
+
+const withOldVersion = (member: Member, version = '3.5.33') =>
+  like(member, { status: { ...member.status, version } })
+
+export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalancers): unknown[] => [
+  isAsPackaged(member, '/etc/haproxy/haproxy.cfg', 'haproxy'),
+  directory('/srv/private')(member),
+  dataParentDirectory('/srv/shared')(member),
+  startupTask(member),
+  installedEtcd(member),
+  uncoveredAddress(like(member, { peerAddress: '10.0.1.11' }), []),
+  isAheadOfLeader(like(member, { status: { ...member.status, revision: 99 } })),
+  divergedMember({
+    ...member.cluster,
+    members: member.cluster.members.map(one => like(one, { status: { ...one.status, size: 1e9 } })),
+  }),
+  fsyncProblem(like(member, { hasData: false })),
+  wrongDnsRecords([member.cluster.members[1]!]),
+  oldResticOn(member),
+  explainEtcdctl(member, 'permission denied'),
+  incompatibleSetting(withOldVersion(member)),
+  v2Keys(withOldVersion(member)),
+  passwordsAtRisk({
+    ...member.cluster,
+    members: ['3.4.45', '3.5.33'].map(version => withOldVersion(member, version)),
+  }),
+  detectClients(member),
+  installedRules(member),
+  allProblems(etcdService(run).unavailable!(run.members[2]!)),
+  copyServiceResources(member, member.cluster.backup.elsewhere!)[0]!(member),
+  backendsDown(balancer!),
+  virtualIpInUse(balancer!, '10.0.0.20'),
+  allProblems(networkProblems(member)),
+  hostname('a')[1]!(member),
+]
