@@ -24,7 +24,9 @@ export const parseOtherEtcd = (output = '') => {
   return {
     directories: after('other ').map(asWord),
     names: [...new Set(members.flatMap(({ name }) => (name ? asName(name) : [])))].sort(),
-    clientUrls: members.flatMap(({ clientURLs }) => validUrls(clientURLs)),
+    clientUrls: members
+      .flatMap(({ clientURLs }) => validUrls(clientURLs))
+      .filter(url => /^https?:/.test(url)),
     /** `3.5` */
     version: after('clusterVersion').map(asName).at(-1),
     etcdctl: after('etcdctl ').find(isPath) ?? 'etcdctl',
@@ -99,7 +101,8 @@ const migrationAdvice = async (members: Member[], { clientUrls, etcdctl, tls }: 
 
   // A client can store a value that looks like a member's entry. So the address is never taken from the database.
   const own = clientUrls.find(url => hostIn(url) === first.address)
-  const url = own ?? clientUrls[0]?.replace(/\/\/[^/]*:/, '//127.0.0.1:') ?? 'http://127.0.0.1:2379'
+  const [, scheme = 'http', port = '2379'] = /^(\w+):.*?(?::(\d+))?$/.exec(clientUrls[0] ?? '') ?? []
+  const url = own ?? `${scheme}://127.0.0.1:${port}`
   const connect = [
     'env',
     'ETCDCTL_API=3',

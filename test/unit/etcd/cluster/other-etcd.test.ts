@@ -216,3 +216,16 @@ test('the advice for a host has only the plain paths that this host has reported
   ])
   assert.doesNotMatch(advice, /\.\.|--debug/)
 })
+
+test('a URL in the database never chooses the machine from which the advice saves a snapshot', async () => {
+  for (const [url, advised] of [
+    ['https://evil.example', 'https://127.0.0.1:2379'],
+    ['https://evil.example:443', 'https://127.0.0.1:443'],
+    ['http://[fd00::1]', 'http://127.0.0.1:2379'],
+    ['unix://10.0.0.11:1', 'http://127.0.0.1:2379'],
+  ]) {
+    const outputs = { find_etcd_data: `other /var/lib/etcd\n{"clientURLs":["${url}"]}` }
+    const { details } = await refusal({ ...otherEtcd('active'), outputs })
+    assert.equal(/--endpoints=(\S+)/.exec(adviceText(details.next))![1], advised)
+  }
+})
