@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { type Advice, PERMANENT, type Problem, refused, stopIf } from '../errors/problem.ts'
 import { onHost } from '../ssh/arguments.ts'
 import type { Resource } from '../steps/ensure.ts'
@@ -16,12 +17,28 @@ const admits = (directory: Attributes, group: string) =>
 const admitsMoreUsers = (wanted: Attributes, found: Attributes) =>
   !admitsOthers(found) && (admitsOthers(wanted) || (admitsGroup(wanted) && !admits(found, wanted.group)))
 
+/** Whether only root can replace the directories between `top` and a path below it. `chown -h` follows a link there. */
+const hasSafeParents = async (host: Host, top: string, path: string): Promise<boolean> => {
+  for (let parent = dirname(path); parent.startsWith(`${top}/`); parent = dirname(parent)) {
+    const above = await host.file(dirname(parent))
+    if (above?.owner !== 'root' || /[2367].?$/.test(above.mode)) return false
+  }
+  return true
+}
+
 /** The advice gives each file the owners of the directory, so that a program that reads it now can still read it. */
-const protectFiles = (host: Host, path: string, found: Attributes, files: string[]): Advice => {
+const protectFiles = async (
+  host: Host,
+  path: string,
+  found: Attributes,
+  files: string[],
+): Promise<Advice> => {
   const { owner, group } = found
   // The host has chosen these names.
   const isPlain = (word: string) => /^[\w/][\w/.@+-]*$/.test(word) && !word.includes('..')
-  if (![owner, group, ...files].every(isPlain) || !files.every(one => one.startsWith(`${path}/`)))
+  const isSafe = (file: string) =>
+    isPlain(file) && file.startsWith(`${path}/`) && hasSafeParents(host, path, file)
+  if (![owner, group].every(isPlain) || (await Promise.all(files.map(isSafe))).includes(false))
     return `make each file in ${path} readable only for the user that needs it, or move it away`
   const list = files.join(' ')
   const access = admitsGroup(found) ? 'g+rX,o=' : 'go='
@@ -51,7 +68,7 @@ export const wouldExposeFiles = async (
     output: files.sort().join('\n'),
     because: 'the runbooks open that directory, so other users could read its files',
     state: 'it was not changed',
-    next: protectFiles(host, path, found, files),
+    next: await protectFiles(host, path, found, files),
   })
 }
 

@@ -42,9 +42,10 @@ make_directory() { # PATH MODE OWNER GROUP
 
 # Prints the unmanaged files that only the mode of this directory protects. GROUP can pass through it already.
 unprotected_files() { # DIRECTORY GROUP
-  exposed=$(find "$1" -mindepth 1 ! \( -perm /o=rwx -o -perm /g=rwx ! -group root ! -group "$2" \) -prune -o \
-    ! -type d ! -type l -print) || return
-  printf '%s\n' "$exposed" | while IFS= read -r path; do
+  find "$1" -mindepth 1 ! \( -perm /o=rwx -o -perm /g=rwx ! -group root ! -group "$2" \) -prune -o \
+    ! -type d ! -type l -print0 >"$SESSION/exposed" || return
+  # A line break in a name would add a path to the list.
+  tr '\n\0' '?\n' <"$SESSION/exposed" | while IFS= read -r path; do
     { [ -f "$path" ] && grep -qIF 'Managed by etcd-runbooks' "$path"; } || printf '%s\n' "$path"
   done
 }

@@ -6,6 +6,7 @@ import { directory } from '../../../../lib/resources/directories.ts'
 import type { Attributes } from '../../../../lib/resources/files.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
 
@@ -70,3 +71,33 @@ for (const [found, wanted, isRefused] of [
     if (isRefused) await assert.rejects(change, { exit: 5, message: /protects 1 unmanaged file/ })
     else assert.ok(await change)
   })
+
+test('a line break in a name cannot add a path to the list', async t => {
+  const { run, at, read, write } = sandbox(t)
+  write('work/a\nb', '')
+  chmodSync(at('work/a\nb'), 0o644)
+  await run([sh`unprotected_files ${at('work')} root >${at('found')}`])
+  assert.equal(read('found'), `${at('work')}/a?b\n`)
+  assert.equal((await run([sh`unprotected_files ${at('missing')} root || exit 9`])).code, 9)
+})
+
+test('no advised chown passes through a directory that another user can replace with a link', async () => {
+  for (const [top, middle, file, hasCommand] of [
+    ['0700 etcd:etcd', '0755 root:root', '/srv/shadow', true],
+    ['0700 etcd:etcd', '0755 root:root', '/srv/a/shadow', false],
+    ['0770 root:etcd', '0755 root:root', '/srv/a/shadow', false],
+    ['0750 root:etcd', '0755 etcd:etcd', '/srv/a/shadow', true],
+    ['0750 root:etcd', '0755 etcd:etcd', '/srv/a/b/shadow', false],
+    ['0750 root:etcd', '0755 root:root', '/srv/a/b/shadow', true],
+  ] as const) {
+    const host = {
+      name: 'etcd1',
+      ssh: { host: '10.0.0.11' },
+      file: async (path: string) => ({ type: 'directory', ...parsed(path === '/srv' ? top : middle) }),
+      output: async () => file,
+    } as unknown as Host
+    const { details } = await directory('/srv')(host).catch(error => error)
+    assert.equal(details.output, file)
+    assert.equal(adviceText(details.next).includes('chown'), hasCommand, `${top} ${middle} ${file}`)
+  }
+})
