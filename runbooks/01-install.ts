@@ -28,7 +28,7 @@
 //   /etc/profile.d/etcd.sh      from templates/profile.d/etcd.sh
 
 import { runbookCommand } from '../lib/errors/problem.ts'
-import { directory } from '../lib/resources/directories.ts'
+import { directory, requireSafeToOpen } from '../lib/resources/directories.ts'
 import { file, link } from '../lib/resources/files.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
@@ -36,7 +36,7 @@ import { template } from './etcd/config/template.ts'
 import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
 import { matchesRecordedChecksums } from './etcd/install/manifest.ts'
 import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'
-import { managedDirectory } from './etcd/inventory/managed-directory.ts'
+import { lacksHeader, managedDirectory } from './etcd/inventory/managed-directory.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { SKIPPED_GUARDS } from './tasks/01-install/guards.ts'
@@ -90,6 +90,7 @@ export async function unpackedRelease(host: Host) {
   const { etcd, install } = host.cluster
   const target = paths.releaseDirectory(host.cluster)
   if (await matchesRecordedChecksums(host, target, `${target}/.manifest`)) return
+  await requireSafeToOpen(host, target, path => lacksHeader(host, path))
 
   const { name, urls, local, sha256, folder } = await archiveFor(host)
   const staging = `${install.directory}/.${etcd.version}.new`

@@ -24,7 +24,7 @@ import { noAutomaticRestart } from './etcd/config/needrestart.ts'
 import { template } from './etcd/config/template.ts'
 import { runtimeDirectives, unitValues } from './etcd/config/unit.ts'
 import { keepsVersion } from './etcd/health/minor-version.ts'
-import { managedDirectory } from './etcd/inventory/managed-directory.ts'
+import { managedDirectory, noExposedLogs } from './etcd/inventory/managed-directory.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { GUARDS_SKIPPED_WITHOUT_QUORUM } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -92,6 +92,7 @@ export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
   // The cluster exists already, on these members or, with 16-move, on other machines.
   const mustJoinFirst = !member.hasData && (cluster.oldClusterUrl || cluster.members.some(isInFormedCluster))
   return [
+    noExposedLogs,
     ...(cluster.etcd.style === 'flags'
       ? settingsFiles(member, phase)
       : [serviceFile('/etc/systemd/system/etcd.service', text, options)]),

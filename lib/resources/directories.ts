@@ -72,6 +72,17 @@ export const wouldExposeFiles = async (
   })
 }
 
+/** For a directory that a script or systemd gives mode 0755. @throws Problem exit 5 if that would expose an unmanaged file */
+export const requireSafeToOpen = async (
+  host: Host,
+  path: string,
+  isManaged?: (path: string) => boolean,
+): Promise<void> => {
+  const found = await host.file(path)
+  if (found?.type === 'directory' && !admitsOthers(found))
+    await stopIf(wouldExposeFiles(host, path, found, isManaged))
+}
+
 type DirectoryOptions = Partial<Attributes> & { isManaged?: (path: string) => boolean }
 
 /**

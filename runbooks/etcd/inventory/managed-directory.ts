@@ -1,12 +1,12 @@
 import { dirname } from 'node:path'
-import { directory } from '../../../lib/resources/directories.ts'
+import { directory, requireSafeToOpen } from '../../../lib/resources/directories.ts'
 import type { Attributes } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import * as paths from './paths.ts'
 
 /** Certificates, binaries and marker files are managed, but cannot have the header. */
-const lacksHeader = (host: Host, path: string): boolean => {
+export const lacksHeader = (host: Host, path: string): boolean => {
   const { cluster } = host
   const markers = [paths.bootstrapMarker, paths.operationMarker, paths.restoredMarker]
   const files = [
@@ -31,3 +31,11 @@ export const managedDirectory =
   (path: string, attributes: Partial<Attributes> = {}): Resource =>
   host =>
     directory(path, { ...attributes, isManaged: file => lacksHeader(host, file) })(host)
+
+/** Changes nothing. With LogsDirectory= in the unit, systemd gives an existing directory mode 0755 (systemd.exec(5)). */
+export const noExposedLogs: Resource = async host => {
+  if (!paths.logFiles(host.cluster.etcd).length) return
+  if (!(await host.text(paths.unitFile))?.includes('LogsDirectory='))
+    await requireSafeToOpen(host, paths.logDirectory)
+  return undefined
+}

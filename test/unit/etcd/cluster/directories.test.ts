@@ -7,6 +7,7 @@ import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
 import { simulate } from '../../simulation/simulation.ts'
+import { CHAIN, PLAINTEXT, withConfig } from '../../simulation/started.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 
 const BASE = '/var/lib/etcd'
@@ -84,5 +85,19 @@ test('the commands for an unsafe directory remove its cause, and etcd can still 
       .run(datadir)
       .catch(error => error)
     assert.deepEqual(adviceText(error.details.next).match(/(?<=^ssh \S+ ).*/gm), commands)
+  }
+})
+
+test('a private directory of a release or of logs is not opened while it protects a file', async () => {
+  const inventory = withConfig('log-outputs: [stderr, /var/log/etcd/etcd.log]')
+  for (const path of [`/opt/etcd/${inventory.etcd.version}`, '/var/log/etcd']) {
+    const w = simulate(inventory, {
+      output: (_, script) => (script.startsWith(`unprotected_files ${path} `) ? `${path}/old` : undefined),
+    })
+    for (const { files } of w.machines.values()) files.set(path, { ...FILE, type: 'directory', mode: '0700' })
+    await assert.rejects(w.run(CHAIN, PLAINTEXT), {
+      exit: 5,
+      message: new RegExp(`Only the mode of ${path} protects 1 unmanaged file`),
+    })
   }
 })

@@ -163,6 +163,7 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
   'all with new settings': on(all, '', {
     edit: {
       'etcd.config.snapshot-count': 9,
+      'etcd.config.log-outputs': ['stderr', '/var/log/etcd/etcd.log'],
       'install.bin': '/opt/bin',
       'firewall.ssh': ['10.0.8.0/24'],
       'backup.copy': 'rsync',
