@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { controlPath, sshArguments } from '../../../../lib/ssh/arguments.ts'
-import { loginError, noRoot, sessionError } from '../../../../lib/ssh/login-errors.ts'
+import { loginError, noRoot, sessionError, sudoRefused } from '../../../../lib/ssh/login-errors.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -192,4 +192,15 @@ test('LogLevel QUIET is overridden, and ssh accepts quotes in a path', needs('ss
   const settings = String(execFileSync('ssh', ['-G', '-F', written('config', 'LogLevel QUIET'), ...words]))
   assert.match(settings, /^loglevel INFO$/m)
   assert.match(settings, /^userknownhostsfile \/Ann's {2}files\/hosts$/m)
+})
+
+test('a legal notice in a banner is not a refusal of sudo', () => {
+  for (const [text, isRefusal] of [
+    ['You are not allowed to execute private programs here.', false],
+    ['Three incorrect password attempts lock your account.', false],
+    ["Sorry, user ops is not allowed to execute '/bin/sh' as root on etcd1.", true],
+    ['sudo: 1 incorrect password attempt', true],
+    ['sudo-rs: Maximum 3 incorrect authentication attempts', true],
+  ] as const)
+    assert.equal(sudoRefused(text), isRefusal, text)
 })
