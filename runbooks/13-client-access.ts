@@ -109,7 +109,7 @@ export default runbook(
     // The switch needs work on the clients, so all.ts never makes it.
     const isSwitching = !run.isIncluded && (await shouldEnableAuth(member))
     if (isSwitching) await enableAuth(run, member)
-    if (isRestored) await finishRestore(run, member)
+    if (isRestored) await finishRestore(run, member, isSwitching)
     if (run.isIncluded && !run.hasChanged()) return
 
     await showClients(run, member)

@@ -43,9 +43,12 @@ export async function discardPasswords({ change }: Run, member: Host, users: str
 }
 
 /** Removes the marker file of the restore. While authentication is off, etcd checks no password, so the marker stays. */
-export async function finishRestore({ cluster, members, options, ensure, report }: Run, member: Host) {
-  const isEnabled = await isAuthEnabled(member)
-  if (!isEnabled && wantsAuth(cluster) && !options.dryRun) return
+export async function finishRestore(
+  { cluster, members, ensure, report }: Run,
+  member: Host,
+  isSwitching: boolean,
+) {
+  if (wantsAuth(cluster) && !isSwitching && !(await isAuthEnabled(member))) return
   await report(
     cluster.unmanagedUsers.length > 0 &&
       warning(

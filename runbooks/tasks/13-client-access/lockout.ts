@@ -145,14 +145,18 @@ const notPaused = (clients: DetectedClient[]) => {
   })
 }
 
+/** For a client whose password this run has set or enforced. */
+export const needsPassword = ({ inventory }: ClusterSpec, { user, path }: ClientFolder): Problem =>
+  warning(`${user} cannot connect until it has its password`, {
+    next: `Follow the README.md in ${relative(inventory.directory, path)}. Then restart the client.`,
+  })
+
 /** After the switch: the listed clients of the HTTP gateway that no key has shown. */
 export const needPasswords = (cluster: ClusterSpec, detected: DetectedClient[]): Problem[] =>
-  clientFolders(cluster).flatMap(({ user, access, path }) => {
-    const folder = relative(cluster.inventory.directory, path)
-    if (!usesGateway(access) || detected.some(client => client.folder === folder)) return []
-    return warning(`${user} cannot connect until it has its password`, {
-      next: `Follow the README.md in ${folder}. Then restart the client.`,
-    })
+  clientFolders(cluster).flatMap(one => {
+    const folder = relative(cluster.inventory.directory, one.path)
+    if (!usesGateway(one.access) || detected.some(client => client.folder === folder)) return []
+    return needsPassword(cluster, one)
   })
 
 /** What a client still needs once authentication is on. `isNew`: this run has switched it on. */

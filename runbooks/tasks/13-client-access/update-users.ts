@@ -12,6 +12,7 @@ import { isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { endWatches } from '../../etcd/service/revoke.ts'
 import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
+import { needsPassword } from './lockout.ts'
 import { confirmLosses, lossesOf } from './losses.ts'
 import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
 
@@ -36,17 +37,18 @@ export async function updateUsers(
   member: Host,
   { isRestored, agreed }: { isRestored: boolean; agreed: string[] },
 ) {
-  const { cluster, options, check, ensure } = run
+  const { cluster, options, check, ensure, report } = run
   // While authentication is off, users and roles give no access.
   const hasAuth = (await isAuthEnabled(member)) !== false
   const withOldPassword = isRestored && hasAuth ? await usersWithOldPassword(member) : []
   const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
   if (withPassword.length || withOldPassword.length || clientFolders(cluster).some(formerPassword))
     await check('Check that sudo logs no password', passwordWouldBeLogged(member))
+  const replaced = isRestored ? [] : await withAnotherPassword(member, withPassword)
   if (!isRestored && !options.own.has('clients-updated'))
     await check(
       'Check that no password is replaced',
-      withPassword.map(folder => hasAnotherPassword(member, folder)),
+      withPassword.map(folder => replaced.includes(folder) && wouldReplacePassword(folder)),
     )
 
   const losses = [
@@ -58,21 +60,29 @@ export async function updateUsers(
   ]
   await confirmLosses(run, member, losses, agreed)
   await ensure('Update users and roles', [member], allUsers)
+  if (!options.dryRun) await report(replaced.map(folder => needsPassword(cluster, folder)))
   await discardPasswords(run, member, withOldPassword)
   if (losses.length) await endWatches(run)
 }
 
-async function hasAnotherPassword(member: Host, folder: ClientFolder) {
+async function withAnotherPassword(member: Host, folders: ClientFolder[]) {
   const { users } = await readUsersAndRoles(member)
-  if (!users.has(folder.user) || !(await isPasswordRejected(member, folder))) return
+  const rejected = await Promise.all(
+    folders.map(one => users.has(one.user) && isPasswordRejected(member, one)),
+  )
+  return folders.filter((_, at) => rejected[at])
+}
+
+/** An edit of the file leaves no trace. So the advice to keep the current password comes last, and has a condition. */
+function wouldReplacePassword(folder: ClientFolder) {
   return refused(`The user ${folder.user} does not have the password in its folder`, {
     because: 'replacing the password would lock out a client that uses the current password',
-    state: 'no user was changed, and the folder does not work yet',
+    state: 'the listed clients keep their rights and passwords, and the folder does not work yet',
     next: [
-      !hasChangedPassword(folder) &&
-        `If the client already has a password, copy it from the client's configuration into ${folder.path}/password. Then run this again.`,
       'If a colleague has changed the password, get the current pki/. To set the password of the folder:',
       runbookCommand('13-client-access', '--clients-updated'),
+      !hasChangedPassword(folder) &&
+        `Or keep the current password, but only if no former operator knows it. Copy it from the client's configuration into ${folder.path}/password. Then run this again.`,
     ],
   })
 }

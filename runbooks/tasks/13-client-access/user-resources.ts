@@ -19,6 +19,7 @@ import {
   isPasswordRejected,
   resetPassword,
 } from '../../etcd/clients/passwords.ts'
+import { restoredAccess } from '../../etcd/clients/restored.ts'
 import { excessRights } from '../../etcd/clients/rights.ts'
 import { adminUsers, isAuthEnabled, readUsersAndRoles, unlistedUsers } from '../../etcd/clients/users.ts'
 import type { Access } from '../../etcd/inventory/cluster.ts'
@@ -98,20 +99,24 @@ function user(name: string, access: Access): UserResource {
         commands.push(sh`etcdctl user revoke-role -- ${name} ${other}`)
     const isRejected = folder && users.has(name) && (await isPasswordRejected(member, folder))
     if (isRejected) commands.push(resetPassword(folder))
+    const isRestored = Boolean(await restoredAccess(member.cluster))
+    // After a restore, `discardPasswords` replaces this password.
     const hasOldPassword =
       own &&
+      !isRestored &&
       name !== ADMIN_USER &&
       users.has(name) &&
       (await isAuthEnabled(member)) &&
       (await acceptsFormerPassword(member, own))
     if (hasOldPassword) commands.push(withoutPassword(name, role))
     if (!commands.length) return
+    const password = isRestored ? 'its password from the snapshot' : 'its current password'
     const lost = [
       ...excessRights(name, access, { users, roles }),
-      ...(isRejected || hasOldPassword ? ['its current password'] : []),
+      ...(isRejected || hasOldPassword ? [password] : []),
     ]
     const what = lost.join('; ')
-    const how = `may ${describeAccess(access)}${isRejected ? ', with a new password' : ''}${what && `. It loses ${what}`}`
+    const how = `may ${describeAccess(access)}${isRejected ? ', with the password in its folder' : ''}${what && `. It loses ${what}`}`
     return {
       resource: `user ${name}`,
       how,

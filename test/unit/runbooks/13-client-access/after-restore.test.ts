@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { cpSync, rmSync } from 'node:fs'
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import access from '../../../../runbooks/13-client-access.ts'
@@ -74,4 +74,41 @@ test('no advice puts an old password into a folder whose password was replaced',
   const { w } = await withNewPassword()
   const { details }: Problem = await w.run(access).catch(error => error)
   assert.match(adviceText(details.next), /^(?!.*web\/password).*--clients-updated/s)
+})
+
+test('an edited password is set by the first advice, and the run then names the locked-out client', async () => {
+  const { w, demo, directory } = await site()
+  demo.access = { web: { ...TEAMS['team-a'], httpGateway: true } }
+  await w.run(access)
+  writeFileSync(`${directory}/access/web/password`, 'another')
+  const { details }: Problem = await w.run(access).catch(error => error)
+  assert.match(adviceText(details.next), /--clients-updated.*no former operator knows.*web\/password/s)
+  w.events.length = 0
+  await w.run(access, ['--clients-updated', '--dry-run'])
+  assert.doesNotMatch(JSON.stringify(w.events), /cannot connect/)
+  await w.run(access, ['--clients-updated'])
+  assert.match(JSON.stringify(w.events), /web cannot connect until it has its password/)
+})
+
+for (const httpGateway of [true, false])
+  test(`a restored password is one loss, and not the current password (httpGateway: ${httpGateway})`, async () => {
+    const { w, demo, passwords, markRestore } = await withNewPassword()
+    const old = passwords.get('web')
+    demo.access = { ...TEAMS, web: { ...TEAMS['team-a'], httpGateway } }
+    await markRestore()
+    await w.run(access)
+    const output = JSON.stringify(w.events)
+    assert.match(output.match(/web loses [^"]*/g)!.join('\n'), /^.*password from the snapshot.*$/)
+    assert.doesNotMatch(output, /current password|new password|cannot connect/)
+    assert.notEqual(passwords.get('web'), old)
+  })
+
+test('a dry run plans to remove the marker file only if it also switches authentication on', async () => {
+  const { w, etcd, markRestore } = await withNewPassword()
+  await markRestore()
+  etcd.on = false
+  await w.run([access], ['--dry-run'])
+  assert.doesNotMatch(JSON.stringify(w.events), /Remove the marker file/)
+  await w.run(access, ['--dry-run'])
+  assert.match(JSON.stringify(w.events), /Remove the marker file/)
 })
