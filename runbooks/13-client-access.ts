@@ -22,7 +22,7 @@ import { outdatedPatroni } from './etcd/clients/patroni.ts'
 import { restoredAccess } from './etcd/clients/restored.ts'
 import { certificatesWithoutUser, isAuthEnabled, MOST_USERS, wantsAuth } from './etcd/clients/users.ts'
 import { inspect, type Member, membersOf, serving } from './etcd/cluster/state.ts'
-import { unownedCredentials } from './etcd/health/unowned-credentials.ts'
+import { undeletableUsers, unownedCredentials } from './etcd/health/unowned-credentials.ts'
 import { etcdctlOn } from './etcd/install/etcdctl-wrapper.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { revokedFile } from './etcd/inventory/paths.ts'
@@ -110,6 +110,10 @@ export default runbook(
     const isSwitching = !run.isIncluded && (await shouldEnableAuth(member))
     if (isSwitching) await enableAuth(run, member)
     if (isRestored) await finishRestore(run, member, isSwitching)
+    if (run.options.own.has('revoke-unlisted'))
+      run.atEnd(() =>
+        check('Check that no unlisted user is left', usersWithoutOwner(member).then(undeletableUsers)),
+      )
     if (run.isIncluded && !run.hasChanged()) return
 
     await showClients(run, member)

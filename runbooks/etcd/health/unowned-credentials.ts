@@ -17,11 +17,13 @@ import {
   adminUsers,
   describeUsers,
   isAuthEnabled,
+  isDeletable,
   readUsersAndRoles,
   unlistedUsers,
   wantsAuth,
 } from '../clients/users.ts'
 import { type ClusterState, inspect, serving } from '../cluster/state.ts'
+import { revokedFile } from '../inventory/paths.ts'
 import { localRecord } from '../pki/local-record.ts'
 import { restartIfStillConnected, withOpenWatches } from '../pki/revocation.ts'
 import { isRevocable, type UnownedCertificate, unownedCertificates } from './unowned-certificates.ts'
@@ -114,6 +116,34 @@ const unknownUsers = (users: string[]): Problem | false =>
     REVOKE_UNLISTED,
   ])
 
+/** The users that --revoke-unlisted must leave. */
+export const undeletableUsers = (users: string[]): Problem | false => {
+  const left = users.filter(user => !isDeletable(user))
+  return (
+    left.length > 0 &&
+    problem(
+      'unlisted-user',
+      `etcd has unlisted users with names that the runbooks cannot delete: ${describeUsers(left)}`,
+      'follow “Delete a user with a binary name” in docs/certificates.md',
+    )
+  )
+}
+
+/** The file has no effect unless the settings name it. Plain http has its own finding. */
+const ignoredCrl = (state: ClusterState) => {
+  const members = serving(state).filter(
+    ({ tlsPhase, settings }) => tlsPhase === 'tls' && settings?.['client-crl-file'] !== revokedFile,
+  )
+  return (
+    members.length > 0 &&
+    problem(
+      'ignored-crl',
+      `The settings of ${names(members)} lack the revocation list, so revoked certificates work there`,
+      ['write the settings again:', runbookCommand('all')],
+    )
+  )
+}
+
 /** A member that can list the users. Undefined while authentication is off, because users then give no access. */
 const memberWithAuth = async (state: ClusterState) => {
   const [member] = serving(state)
@@ -197,9 +227,11 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     certificates.some(({ kind, name }) => kind === 'client' && name === user)
   return [
     restored,
+    certificates.length > 0 && ignoredCrl(state),
     ...formerHosts(accepted),
     ...removedClients(accepted, users.filter(wasClient)),
-    unknownUsers(users.filter(user => !wasClient(user))),
+    unknownUsers(users.filter(user => !wasClient(user) && isDeletable(user))),
+    undeletableUsers(users),
     ...excess,
     watches,
     ...notRevocable(certificates),

@@ -26,6 +26,7 @@ export async function revokeReplacedMachines(run: Run) {
 const REPAIRED = [
   'removed-client',
   'removed-load-balancer',
+  'ignored-crl',
   'excess-rights',
   'open-watches',
   'restored-access',

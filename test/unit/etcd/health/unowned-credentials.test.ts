@@ -172,3 +172,24 @@ test('a shared key that a replaced machine had stays reported, and is revoked wh
   assert.ok(revoked(w).includes(first.serial))
   assert.doesNotMatch(await found(w), /admin.pem/)
 })
+
+test('a user whose name etcdctl cannot take does not protect the other unlisted users', async () => {
+  const { w, etcd } = await site()
+  w.demo.access = TEAMS
+  await w.run(access)
+  for (const name of ['a\0b', 'b\uFFFDd', 'backdoor']) etcd.users.set(name, ['root'])
+  await assert.rejects(w.run(access, ['--revoke-unlisted']), { exit: 5, message: /a\?b and b\?d$/ })
+  assert.ok(!etcd.users.has('backdoor'))
+  assert.match(await found(w), /^fail (?!.*--revoke-unlisted).*docs\/certificates.md/s)
+})
+
+test('a member whose settings have no revocation list is reported, although it has the file', async () => {
+  const { w } = await site()
+  loseKeys(w, 'etcd1')
+  await w.run(all)
+  const settings = w.on('etcd2').files.get('/etc/etcd/etcd.yaml')!
+  w.write('etcd2', '/etc/etcd/etcd.yaml', settings.text!.replace(/^ClientTLSInfo:\n.*\n/m, ''))
+  assert.match((await findingsOf(w)).join('\n'), /^fail .*etcd2.* revoked certificates.*all/ms)
+  await w.run(all)
+  assert.doesNotMatch((await findingsOf(w)).join(), /revoked certificates/)
+})
