@@ -74,7 +74,7 @@ export const unlistedUsers = async (member: Host): Promise<string[]> => {
 }
 
 /** etcd takes any bytes as a name. A command line has no NUL and a limited size, and etcdctl's JSON replaces invalid UTF-8. */
-export const isDeletable = (user: string): boolean => user.length <= 10_000 && !/[\0\uFFFD]/.test(user)
+export const fitsCommandLine = (name: string): boolean => name.length <= 10_000 && !/[\0\uFFFD]/.test(name)
 
 /** While authentication is off, a client can create any number of users. A message names at most this many. */
 export const MOST_USERS = 50

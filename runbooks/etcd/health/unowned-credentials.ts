@@ -16,8 +16,8 @@ import {
   AUTH_UNKNOWN,
   adminUsers,
   describeUsers,
+  fitsCommandLine,
   isAuthEnabled,
-  isDeletable,
   readUsersAndRoles,
   unlistedUsers,
   wantsAuth,
@@ -118,7 +118,7 @@ const unknownUsers = (users: string[]): Problem | false =>
 
 /** The users that --revoke-unlisted must leave. */
 export const undeletableUsers = (users: string[]): Problem | false => {
-  const left = users.filter(user => !isDeletable(user))
+  const left = users.filter(user => !fitsCommandLine(user))
   return (
     left.length > 0 &&
     problem(
@@ -230,7 +230,7 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     certificates.length > 0 && ignoredCrl(state),
     ...formerHosts(accepted),
     ...removedClients(accepted, users.filter(wasClient)),
-    unknownUsers(users.filter(user => !wasClient(user) && isDeletable(user))),
+    unknownUsers(users.filter(user => !wasClient(user) && fitsCommandLine(user))),
     undeletableUsers(users),
     ...excess,
     watches,

@@ -8,7 +8,7 @@ import {
   isPasswordRejected,
   passwordWouldBeLogged,
 } from '../../etcd/clients/passwords.ts'
-import { isAuthEnabled, isDeletable, readUsersAndRoles } from '../../etcd/clients/users.ts'
+import { fitsCommandLine, isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { endWatches } from '../../etcd/service/revoke.ts'
 import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
@@ -24,7 +24,7 @@ export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[])
   if (!member) return
   const unlisted = run.options.own.has('revoke-unlisted') ? await usersWithoutOwner(member) : []
   if (!unlisted.length && !(await isAuthEnabled(member))) return
-  const users = await deletedUsers(member, unlisted.filter(isDeletable))
+  const users = await deletedUsers(member, unlisted.filter(fitsCommandLine))
   // A failed read must not delay the revocation. The update of the other users repeats the read.
   const losses = await lossesOf(member, users).catch(() => [])
   await confirmLosses(run, member, losses, agreed)

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { refused } from '../../../lib/errors/problem.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import type { Change } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
@@ -21,7 +22,14 @@ import {
 } from '../../etcd/clients/passwords.ts'
 import { restoredAccess } from '../../etcd/clients/restored.ts'
 import { excessRights } from '../../etcd/clients/rights.ts'
-import { adminUsers, isAuthEnabled, readUsersAndRoles, unlistedUsers } from '../../etcd/clients/users.ts'
+import {
+  adminUsers,
+  fitsCommandLine,
+  isAuthEnabled,
+  readUsersAndRoles,
+  unlistedUsers,
+} from '../../etcd/clients/users.ts'
+import { etcdctlOn } from '../../etcd/install/etcdctl-wrapper.ts'
 import type { Access } from '../../etcd/inventory/cluster.ts'
 import { ADMIN_USER } from '../../etcd/pki/profiles.ts'
 
@@ -88,6 +96,10 @@ function user(name: string, access: Access): UserResource {
     const { users, roles } = await readUsersAndRoles(member)
     const role = roleOf(name, access)
     const granted = users.get(name) ?? []
+    // Without its user, the admin would be locked out. Further roles add nothing to root.
+    if (!access.all && !granted.every(fitsCommandLine)) throw binaryRight(member, 'user', name)
+    if (!access.all && roles.get(role)?.some(({ range }) => !range.every(fitsCommandLine)))
+      throw binaryRight(member, 'role', role)
     const commands: Script[] = []
     const own = clientFolders(member.cluster).find(({ user }) => user === name)
     const folder = usesGateway(access) && own
@@ -95,7 +107,7 @@ function user(name: string, access: Access): UserResource {
     if (!access.all) commands.push(...updateRole(role, permissionsFor(access), roles.get(role)))
     if (!granted.includes(role)) commands.push(sh`etcdctl user grant-role ${name} ${role}`)
     for (const other of granted)
-      if (other !== role && name !== ADMIN_USER)
+      if (other !== role && name !== ADMIN_USER && fitsCommandLine(other))
         commands.push(sh`etcdctl user revoke-role -- ${name} ${other}`)
     const isRejected = folder && users.has(name) && (await isPasswordRejected(member, folder))
     if (isRejected) commands.push(resetPassword(folder))
@@ -124,6 +136,16 @@ function user(name: string, access: Access): UserResource {
       loss: what ? { user: name, what } : undefined,
     }
   }
+}
+
+function binaryRight(member: Host, kind: 'user' | 'role', name: string) {
+  const right = kind === 'user' ? 'a role with a binary name' : 'a permission for a binary key'
+  return refused(`The ${kind} ${asWord(name)} has ${right}, which the runbooks cannot revoke`, {
+    next: [
+      `delete the ${kind}. Its client has no access until you run this again:`,
+      etcdctlOn(member, kind, 'delete', name),
+    ],
+  })
 }
 
 function updateRole(role: string, wanted: Permission[], current?: Permission[]): Script[] {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
@@ -192,4 +193,18 @@ test('a member whose settings have no revocation list is reported, although it h
   assert.match((await findingsOf(w)).join('\n'), /^fail .*etcd2.* revoked certificates.*all/ms)
   await w.run(all)
   assert.doesNotMatch((await findingsOf(w)).join(), /revoked certificates/)
+})
+
+test('a role with a binary name is refused with the command that takes it from a client', async () => {
+  const { w, etcd } = await site()
+  w.demo.access = TEAMS
+  await w.run(access)
+  etcd.users.get('team-a')!.push('a\0b')
+  await assert.rejects(w.run(access), (error: Problem) => {
+    assert.match(JSON.stringify([error.exit, error.details?.next]), /^\[5,.*user delete team-a/)
+    return true
+  })
+  etcd.users.delete('team-a')
+  await w.run(access)
+  assert.deepEqual(etcd.users.get('team-a'), ['team-a'])
 })
