@@ -3,8 +3,9 @@ import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { listEntry, peerEndpoint, probeTarget } from './member-list.ts'
+import { linksWithoutLeader } from './member-status.ts'
 import { type ClusterState, type Member, quorum, serving } from './state.ts'
-import { commits, isStalled } from './writes.ts'
+import { commits, hasLeader, isStalled } from './writes.ts'
 
 /** The names of two members that cannot exchange raft messages. */
 export type CutLink = [string, string]
@@ -57,6 +58,28 @@ const cutLinksOf = async (state: ClusterState): Promise<CutLink[]> => {
   )
 }
 
+const countVoters = ({ lists, members }: ClusterState): number =>
+  (lists[0]?.members.filter(({ isLearner }) => !isLearner) ?? members).length
+
+/** The IDs of connected members that this run cannot read, for example because ssh fails. */
+const unreadPeers = async (state: ClusterState): Promise<Set<string>> => {
+  const read = await onAll(reachable(state.members), async one => one.status ?? linksWithoutLeader(one))
+  const links = serving(state).flatMap(({ status }) => status!.links)
+  return new Set(links.filter(id => !read.some(one => one?.id === id)))
+}
+
+/**
+ * Whether a majority commits a write. A reported leader does not prove that: disks can hang, and raft logs can conflict.
+ * A member that cannot be asked counts if it has a leader or is connected, so a failed read never allows a restore.
+ * It starts etcdctl on each member. Ask it only after something else has shown a fault.
+ */
+export const hasQuorum = async (state: ClusterState): Promise<boolean> => {
+  const stalled = await hostsWhere(serving(state), isStalled)
+  if (!stalled.length) return (await hostsWhere(state.members, hasLeader)).length > 0
+  const mayCommit = serving(state).length - stalled.length + (await unreadPeers(state)).size
+  return mayCommit >= quorum(countVoters(state))
+}
+
 /** Tests each member with a raft entry, and each link with a connection. */
 export const readQuorum = async (state: ClusterState): Promise<Quorum> => {
   const { healthy, stalled, cutLinks } = await gather({
@@ -64,9 +87,8 @@ export const readQuorum = async (state: ClusterState): Promise<Quorum> => {
     stalled: hostsWhere(serving(state), isStalled),
     cutLinks: cutLinksOf(state),
   })
-  const voters = (state.lists[0]?.members.filter(({ isLearner }) => !isLearner) ?? state.members).length
   const unread = serving(state).filter(member => !healthy.includes(member) && !stalled.includes(member))
-  return { voters, healthy, stalled, unread, cutLinks }
+  return { voters: countVoters(state), healthy, stalled, unread, cutLinks }
 }
 
 /** The members that `name` has no link with. */
