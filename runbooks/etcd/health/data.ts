@@ -3,6 +3,7 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
+import { isAheadOf, loadedRevision } from '../cluster/data-comparison.ts'
 import { unmountedData } from '../cluster/mounts.ts'
 import { type ClusterState, leader, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
@@ -33,17 +34,13 @@ const lastStart = async (member: Member): Promise<string> => {
   return causeIn(previous.includes(`"msg":"${last.replace('panic: ', '')}"`) ? previous : last)
 }
 
-/** Undefined until etcd has loaded its data. It needs no leader. */
-const loadedRevision = ({ output, cluster }: Member) =>
-  output(sh`metrics ${cluster.etcd.metricsPort} 's/^etcd_debugging_mvcc_current_revision //p'`)
-
 /** The fault that etcd found at its last start. If the unit is stopped, the files may have been repaired since. */
 export const lastDataFault = async (member: Member): Promise<DataFault | undefined> => {
   if (!member.hasData || member.isActive || member.isBootstrapping) return
   if (!member.hasWal) return 'no write-ahead log'
   const [error, revision] = await Promise.all([lastStart(member), loadedRevision(member)])
   // A member of another cluster may hold the only copy of its keys. Revision 1 means that it was started empty.
-  if (error.includes('cluster ID mismatch')) return revision === '1' ? 'no write-ahead log' : undefined
+  if (error.includes('cluster ID mismatch')) return revision === 1 ? 'no write-ahead log' : undefined
   if (revision) return
   if (CORRUPT_DATABASE.test(error)) return 'a corrupt database'
   if (CORRUPT_WAL.test(error)) return 'a corrupt write-ahead log'
@@ -82,8 +79,7 @@ export const isAheadOfLeader = async (member: Member): Promise<boolean> => {
   if (!isHigher) return false
   if (await isStalled(member)) return !(await isStalled(leading))
   // Once the leader's log is longer, the member follows again. But a later linearizable read must see its revision.
-  const reply = await leading.output(sh`${leading.etcdctl} get health --keys-only -w json`)
-  return leading.status!.links.includes(id) && Number(/"revision":(\d+)/.exec(reply ?? '')?.[1]) < revision
+  return leading.status!.links.includes(id) && isAheadOf(leading, member)
 }
 
 /** A single member elects itself immediately, unless `member add` has raised its quorum to two. */

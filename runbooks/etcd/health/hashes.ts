@@ -1,33 +1,12 @@
 import { type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { comparableHashes, hashesAt, MAX_HASHED } from '../cluster/data-comparison.ts'
 import { type ClusterState, type Member, serving } from '../cluster/state.ts'
 import { UNIT } from '../inventory/paths.ts'
 
-/** Bytes. A new hash reads the whole database, and that can stall the member. */
-const MAX_HASHED = 100e6
-
-/** A number in the JSON of `endpoint hashkv`, or of a log line. */
-const field = (key: string) => (json?: string) => new RegExp(`"${key}":(-?\\d+)`).exec(json ?? '')?.[1]
-
-const SCOPE = ['cluster_id', 'compact_revision']
-
-/** The hash in each JSON text. Undefined if a hash is missing, or if the texts differ in a key of `scope`. */
-export const comparableHashes = (replies: (string | undefined)[], scope = SCOPE) => {
-  const hashes = replies.map(field('hash'))
-  const isSameScope = scope.every(key => new Set(replies.map(field(key))).size === 1)
-  return isSameScope && hashes.every(hash => hash !== undefined) ? hashes : undefined
-}
-
-const newHashes = async (members: Member[]) => {
-  const revision = Math.min(...members.map(({ status }) => status!.revision))
-  // Until the next write, etcd refuses the revision of a compaction. It accepts 0, which means the newest revision.
-  const isCompacted = members.some(({ status }) => status!.compacted >= revision)
-  const replies = await onAll(members, ({ output, etcdctl }) =>
-    output(sh`${etcdctl} endpoint hashkv -w json --rev ${isCompacted ? 0 : revision}`),
-  )
-  return comparableHashes(replies, isCompacted ? [...SCOPE, 'revision'] : SCOPE)
-}
+const newHashes = (members: Member[]) =>
+  hashesAt(members, Math.min(...members.map(({ status }) => status!.revision)))
 
 const compactionHashes = async (members: Member[]) => {
   const lines = await onAll(members, ({ output }) => output(sh`last_compaction_hash ${UNIT}`))
@@ -35,12 +14,12 @@ const compactionHashes = async (members: Member[]) => {
 }
 
 /** Empty if a comparison could not name a member. Undefined if it could, but the hashes are not available. */
-const readHashes = async ({ members }: ClusterState, hasAlarm = false) => {
+const readHashes = async ({ members, lists }: ClusterState, hasAlarm = false) => {
   const statuses = members.flatMap(({ status }) => status ?? [])
   // Versions of etcd can hash the same keys differently.
   const isOneVersion = statuses.every(({ version }) => version === statuses[0]!.version)
   const allRun = members.every(({ status, isActive }) => status || isActive)
-  if (members.length < 3 || !allRun || !(hasAlarm || isOneVersion)) return []
+  if (members.length < 3 || lists.length > 1 || !allRun || !(hasAlarm || isOneVersion)) return []
   if (statuses.length < members.length) return
 
   const isSmall = statuses.every(({ size }) => size <= MAX_HASHED)
