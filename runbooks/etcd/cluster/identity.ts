@@ -13,6 +13,7 @@ import { covers, readableCertificates, san } from '../pki/certificate.ts'
 import { readCaFiles } from '../pki/trusted-cas.ts'
 import { isDiscoveryToken, withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
+import { groupByCluster } from './groups.ts'
 import { hasNewPeerAddress, hostIn } from './member-list.ts'
 import { type ClusterState, hasManagedSettings, type Member, quorum } from './state.ts'
 
@@ -104,13 +105,15 @@ export const lostPeerAddresses = async ({ members }: ClusterState): Promise<Prob
 export const isIn = (list: MemberList, { status }: Member): boolean =>
   list.members.some(({ id }) => id === status?.id)
 
-/** The members do not form one cluster: they report different cluster IDs, or lost their peer addresses. */
+/** The members that have a leader, by cluster. The largest cluster comes first. More than one cluster is a split. */
+export const clustersOf = ({ members }: ClusterState): Member[][] => groupByCluster(members)
+
+/** The members do not form one cluster, or have lost their peer addresses. */
 export const severalClusters = async (state: ClusterState): Promise<Problem | undefined> => {
-  if (new Set(state.lists.map(({ id }) => id)).size < 2) return lostPeerAddresses(state)
+  const clusters = clustersOf(state)
+  if (clusters.length < 2) return lostPeerAddresses(state)
   return refused('The members belong to different clusters', {
-    output: state.lists
-      .map(list => `cluster ${list.id}: ${names(state.members.filter(member => isIn(list, member)))}`)
-      .join('\n'),
+    output: clusters.map((members, at) => `cluster ${at + 1}: ${names(members)}`).join('\n'),
     next: 'find the right cluster with etcdctl member list. Save the other cluster with etcdctl snapshot save. Only then rename its data directories',
   })
 }

@@ -10,6 +10,7 @@ import { flagsIn, styleIn } from '../config/styles.ts'
 import type { EtcdStyle } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
 import { type MemberList, readMemberList } from './etcdctl-json.ts'
+import { groupByCluster } from './groups.ts'
 import { type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
 import { type UnmanagedProcess, unmanagedEtcdctl, unmanagedProcess } from './unmanaged-process.ts'
 
@@ -59,7 +60,7 @@ export type Member = Omit<Host, 'cluster'> & Facts & { cluster: ClusterState }
 /** A cluster at one moment. Compare members by identity only within one state. */
 export type ClusterState = Omit<Cluster, 'members'> & {
   members: Member[]
-  /** The member list of each leader. Empty without quorum. More than one list can mean a split cluster. */
+  /** The member list of each cluster in `clustersOf`, so the largest comes first. Empty without a leader. */
   lists: MemberList[]
 }
 
@@ -143,7 +144,9 @@ const readMember = async (host: Host, state: ClusterState): Promise<Member> => {
 export const inspect = async (cluster: Cluster): Promise<ClusterState> => {
   const state: ClusterState = { ...cluster, members: [], lists: [] }
   state.members = await onAll(cluster.members, host => readMember(host, state))
-  state.lists = state.members.flatMap(member => member.status?.list ?? [])
+  state.lists = groupByCluster(state.members).flatMap(
+    group => group.find(({ status }) => status?.list)?.status?.list ?? [],
+  )
   // The leader may be unreachable, or not in the inventory.
   const [follower] = state.lists.length ? [] : serving(state)
   const list = follower && readMemberList(await follower.output(sh`${follower.etcdctl} member list -w json`))

@@ -1,6 +1,6 @@
 import { type Advice, type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
-import { renamedCluster } from '../../cluster/identity.ts'
+import { clustersOf, renamedCluster } from '../../cluster/identity.ts'
 import { UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
 import { quorum, serving } from '../../cluster/state.ts'
@@ -19,7 +19,7 @@ const endSplit = (members: MemberReading[], majority: number): Advice => {
   const running = members
     .filter(({ status }) => status)
     .toSorted((a, b) => b.restoredAt.localeCompare(a.restoredAt))
-  const ids = running.map(({ status }) => status!.clusterId)
+  const ids = running.map(({ host }) => clustersOf(host.cluster).findIndex(group => group.includes(host)) + 1)
   const isRestored = running.every((one, at) => ids[at] === ids[0] || one.restoredAt < running[0]!.restoredAt)
   const kept = isRestored ? ids[0] : ids.find(id => ids.filter(other => other === id).length >= majority)
   if (!kept)
@@ -32,9 +32,6 @@ const endSplit = (members: MemberReading[], majority: number): Advice => {
   ]
 }
 
-const countClusters = (members: MemberReading[]): number =>
-  new Set(members.flatMap(({ status }) => status?.clusterId ?? [])).size
-
 /** What the guards refuse because the inventory does not describe the hosts. Any other advice would rely on that inventory. */
 export function* wrongInventory(cluster: ClusterReading): Findings {
   const { state, members, formerMembers, move, otherEtcd, otherMembers, otherMinor } = cluster
@@ -46,7 +43,7 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
   yield* found(fail, 'other-cluster', renamedCluster(state))
   yield* found(warn, 'new-port', pendingPort(serving(state)))
   // In a split cluster, each member list lacks members.
-  if (countClusters(members) < 2) {
+  if (clustersOf(state).length < 2) {
     const isUrgent = otherMembers?.level === 'fail' || !serving(state).length
     yield* found(isUrgent ? fail : warn, 'unknown-member', otherMembers)
   }
@@ -56,7 +53,7 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
 
 /** A split cluster, and members that have not joined. */
 export function* membership({ state, members, move, otherMembers }: ClusterReading): Findings {
-  const size = countClusters(members)
+  const size = clustersOf(state).length
   if (size > 1) {
     const each = members.flatMap(({ name, status }) => (status ? `${name} to ${status.clusterId}` : []))
     const next = endSplit(members, quorum(state.members.length))

@@ -64,8 +64,10 @@ const STATUS = {
 
 const etcdOutputs = (id: string, own: Overrides): Record<string, string> => {
   if (own.error !== undefined) return { query_endpoint: `none\n${own.error}` }
-  const { list = [1, 2, 3].map(entry), links = [1, 2, 3] } = own
-  const { clusterId = '7', leaderId = '1', ...status } = { ...STATUS, ...own.status }
+  // A member with another cluster ID leads a cluster of its own.
+  const peers = (own.status?.clusterId ?? '7') === '7' ? [1, 2, 3] : [Number(id)]
+  const { list = peers.map(entry), links = peers } = own
+  const { clusterId = '7', leaderId = String(peers[0]), ...status } = { ...STATUS, ...own.status }
   const header = { cluster_id: clusterId, member_id: id, revision: 42, raft_term: 2 }
   const members = list ? JSON.stringify({ header, members: list }) : ''
   const endpoint = JSON.stringify([{ Status: { header, ...status, leader: leaderId } }])
