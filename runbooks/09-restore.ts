@@ -89,6 +89,7 @@ export default runbook(
       'revision REV': 'take the keys from this revision, or list revisions',
       rehearse: 'test and time a restore, and change nothing',
       'from-survivor': 'restore the newest data after quorum is lost for good',
+      'keep NAME': 'with --from-survivor, restore the data of this member',
       'without NAME': 'leave out these unreachable members (NAME,…)',
       'set-up': 'first install etcd on new machines',
       plaintext: 'start new machines without TLS',

@@ -39,3 +39,7 @@ export const limiter = (most: number) => {
     }
   }
 }
+
+/** Groups the items that have the same key. `keys` has one key for each item. Node 20 lacks `Map.groupBy`. */
+export const groupsOf = <Item>(items: Item[], keys: unknown[]): Item[][] =>
+  [...new Set(keys)].map(key => items.filter((_, at) => keys[at] === key))

@@ -21,6 +21,12 @@ export const comparableHashes = (replies: (string | undefined)[], scope = ['comp
   return isSameScope && hashes.every(hash => hash !== undefined) ? hashes : undefined
 }
 
+const verdictOf = (hashes?: string[]): Comparison =>
+  hashes ? (new Set(hashes).size === 1 ? 'all' : 'not-all') : 'unknown'
+
+/** Compares two replies of `endpoint hashkv` for the same revision. */
+export const compareHashes = (replies: (string | undefined)[]) => verdictOf(comparableHashes(replies))
+
 /** Hashes the keys of members that have a leader, up to this revision (etcd docs, "Data corruption"). */
 export const hashesAt = async (members: Member[], revision: number) => {
   // Until the next write, etcd refuses the revision of a compaction. It accepts 0, which means the newest revision.
@@ -58,9 +64,8 @@ export const hasWritesOf = async (keeper: Member | undefined, member: Member): P
 
   const [kept, own] = [keeper.status, member.status]
   if (own?.version !== kept.version || Math.max(own.size, kept.size) > MAX_HASHED) return 'unknown'
-  const hashes = await hashesAt([keeper, member], own.revision)
-  if (!hashes) return 'unknown'
-  if (hashes[0] !== hashes[1]) return 'not-all'
+  const verdict = verdictOf(await hashesAt([keeper, member], own.revision))
+  if (verdict !== 'all') return verdict
   // A member of another cluster can accept a write after this comparison.
   return own.id !== kept.id && kept.links.includes(own.id) ? 'all' : 'unknown'
 }

@@ -3,11 +3,10 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
-import { isAheadOf, loadedRevision } from '../cluster/data-comparison.ts'
+import { loadedRevision } from '../cluster/data-comparison.ts'
 import { unmountedData } from '../cluster/mounts.ts'
-import { type ClusterState, leader, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
+import { type ClusterState, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
-import { isStalled } from '../cluster/writes.ts'
 import { dataDirectory, UNIT } from '../inventory/paths.ts'
 import { canBeReplaced } from './last-resort.ts'
 
@@ -69,19 +68,6 @@ export const survivorsOf = ({ members }: ClusterState): Promise<Member[]> =>
       (await lastDataFault(member)) !== 'a corrupt database',
   )
 
-/** A majority was set back in time and has elected a leader. Only this member has the lost writes. */
-export const isAheadOfLeader = async (member: Member): Promise<boolean> => {
-  const leading = leader(member.cluster)
-  if (!leading || !member.status || member.cluster.lists.length > 1) return false
-  // Members are not read at the same instant, so a healthy follower can also have a higher revision.
-  const { revision, id } = member.status
-  const isHigher = revision > leading.status!.revision
-  if (!isHigher) return false
-  if (await isStalled(member)) return !(await isStalled(leading))
-  // Once the leader's log is longer, the member follows again. But a later linearizable read must see its revision.
-  return leading.status!.links.includes(id) && isAheadOf(leading, member)
-}
-
 /** A single member elects itself immediately, unless `member add` has raised its quorum to two. */
 export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
   member.cluster.members.length === 1 &&
@@ -95,20 +81,6 @@ export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
 export const setDataAside = (host: Host, suffix: string): Advice => {
   const data = dataDirectory(host.cluster, host)
   return onHost(host, `systemctl stop etcd && mv ${data} ${data}.${suffix}`)
-}
-
-const majoritySetBack = (member: Member): Problem => {
-  const { cluster, name, status } = member
-  const revisions = `revision ${status!.revision}, but the leader has only ${leader(cluster)!.status!.revision}`
-  return refused(`${name} has ${revisions}. A majority of the members was set back in time`, {
-    kind: 'member-down',
-    next: [
-      `keep the data of ${name}, and discard the writes since the other members were set back:`,
-      runbookCommand('09-restore', '--from-survivor'),
-      `or keep the data of the leader, and discard the writes that only ${name} has:`,
-      runbookCommand('11-members', '--replace', name),
-    ],
-  })
 }
 
 const saveAndRestore = ({ name }: Member): Advice => [
@@ -147,7 +119,6 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
   }
   if (runsWithoutData(member))
     return refused(`${name} runs, but its data directory is deleted. It cannot restart.`, details)
-  if (await isAheadOfLeader(member)) return majoritySetBack(member)
   if (await waitsForUnlistedPeer(member))
     return refused(`${name} has no leader. It waits for a member that the inventory does not list`, {
       kind: 'member-down',

@@ -5,13 +5,6 @@ health_pages() { # ADDRESS CLIENT_PORT METRICS_PORT: prints /health from the por
   ! etcd_listens "$2" || http_get 1 "$1" "$2" /health cat || :
 }
 
-# Since 3.5.5, etcd hashes all keys while it compacts, and logs the result. An earlier process may have had other data.
-# `endpoint hashkv` has this hash too, but after a restart it reads the whole database instead.
-last_compaction_hash() { # UNIT: prints the log line
-  newest_json_lines 50000 "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value "$1")" |
-    grep -m 1 -F '"msg":"storing new hash"'
-}
-
 # Only the role root may ask for a hash. etcd then refuses a future revision immediately: it reads no key, and needs no leader.
 etcdctl_error() { # prints why the etcdctl of the runbooks cannot manage this host's member, or nothing
   systemctl is-active -q etcd.service || return 0

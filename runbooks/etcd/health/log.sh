@@ -1,13 +1,6 @@
 # shellcheck shell=sh
 # Reads etcd's log. Clients choose keys and server names in it. JSON escapes their quotes, so each pattern needs the name of a field.
 
-# It is faster than journal_lines. The rest of a split line cannot start like JSON. Long lines end the search after 50 MB.
-newest_json_lines() { # ENTRIES JOURNALCTL_OPTIONS...: prints the newest line first
-  entries=$1
-  shift
-  journalctl -q -r -o cat "$@" | head -n "$entries" | head -c 50000000 | grep '^{"level":"'
-}
-
 last_start() { # UNIT: prints the last two lines that show how a start ended
   journal_lines "$1" 200 |
     grep -E '^panic: |^[{]"level":"(panic"|fatal"|.*"msg":"(request [a-z ]*cluster ID mismatch|ready to serve client requests)")' |

@@ -9,6 +9,7 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
+import { differentHistories, notCompared } from '../cluster/histories.ts'
 import { UPDATE_INVENTORY, unlistedMembers } from '../cluster/member-list.ts'
 import { reportsNoLeader } from '../cluster/member-status.ts'
 import { electionTimeout, formQuorum, readQuorum } from '../cluster/quorum.ts'
@@ -16,7 +17,6 @@ import { type ClusterState, inspectMember, type Member, quorum, serving } from '
 import { commits, corruptAlarm, hasLeader, isStalled } from '../cluster/writes.ts'
 import { mustBeReplaced } from '../health/data.ts'
 import { rejectsEtcdctl } from '../health/etcdctl-faults.ts'
-import { divergedMember, notCompared } from '../health/hashes.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
 import { clientCaFile, pair, peerCaFile, revokedFile } from '../inventory/paths.ts'
 import { readableCertificates } from '../pki/certificate.ts'
@@ -119,10 +119,11 @@ const tooFewOthers = async (member: Member, allowDowntime: boolean, doing: strin
 
 /** A corrupt leader sends its database to a member that must catch up. Missing hashes are only a warning. */
 export const corruptPeer = async (state: ClusterState): Promise<Problem | undefined> => {
-  const member = await divergedMember(state)
-  if (!member) return notCompared(state)
-  return refused(`Not restarting any member: the data of ${member.name} differs from the other members.`, {
-    because: `${member.name} could become the leader, and copy its data to other members`,
+  const histories = await differentHistories(state)
+  if (!histories.length) return notCompared(state)
+  const fewest = names(histories.toSorted((a, b) => a.members.length - b.members.length)[0]!.members)
+  return refused(`Not restarting any member: the data of ${fewest} differs from the other members.`, {
+    because: 'a member that restarts could receive the data of the leader, and lose its own',
     state: 'no member was restarted',
     next: STATUS,
   })

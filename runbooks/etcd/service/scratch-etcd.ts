@@ -38,6 +38,12 @@ const createScratch = (directory: string) => sh`
   rm -rf ${directory}
   install -d -m 700 -g etcd ${directory}`
 
+const restoreScratch = (directory: string, file: string, etcdutl: string) => sh`
+  with_steady_sync ${directory}/data ${etcdutl} snapshot restore ${file} --data-dir=${directory}/data >"$SESSION/out" 2>&1 || restore_failed ${file}
+  chown -R etcd:etcd ${directory}/data
+  rm -f ${directory}/*.db
+  chmod 710 ${directory}`
+
 /** A script that returns when the binary `etcd` serves the data in `directory`. */
 export const startScratch = (directory: string, etcd: string): Script => sh`
   systemd-run --quiet --collect --unit=etcd-scratch --uid=etcd --nice=10 \\
@@ -89,10 +95,7 @@ export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice 
       if (!snapshot.member) await uploadSnapshot(host, snapshot, emit, directory)
       const restore = sh`
         ${snapshot.member ? sh`require_trailer ${file} ${snapshot.sha256}` : []}
-        with_steady_sync ${directory}/data ${etcdutl} snapshot restore ${file} --data-dir=${directory}/data >"$SESSION/out" 2>&1 || restore_failed ${file}
-        chown -R etcd:etcd ${directory}/data
-        rm -f ${directory}/*.db
-        chmod 710 ${directory}`
+        ${restoreScratch(directory, file, etcdutl)}`
       ms.restore = await timed(host, restore, next, growth)
       const start = sh`
         ${startScratch(directory, path)}
@@ -113,6 +116,30 @@ export const countKeys = async ({ host, directory }: ScratchEtcd): Promise<numbe
   Number(await host.output(sh`count_scratch_keys ${directory} || read_failed 'etcdctl get'`))
 
 const cleanUp = (host: Host) => host.change(dataTimeout(host.cluster))`systemctl stop etcd-scratch-cleanup`
+
+/** Inside a step: the reply of `endpoint hashkv` for each of these revisions of a snapshot on the host. Failures are left out. */
+export const hashSnapshot = async (
+  host: Host,
+  snapshot: { path: string; revision: number },
+  revisions: number[],
+): Promise<Map<number, string>> => {
+  const directory = scratchDirectory(host.cluster, host)
+  const { path, etcdutl } = await installedEtcd(host)
+  const options = { ...scratchWork(host.cluster), nothrow: true }
+  await host.change(scratchWork(host.cluster))`${createScratch(directory)}`
+  const { ok } = await host.change(options)`
+    ${restoreScratch(directory, snapshot.path, etcdutl)}
+    ${startScratch(directory, path)}`
+  const replies = new Map<number, string>()
+  for (const revision of new Set(ok ? revisions : [])) {
+    // etcd refuses the revision of a compaction, but accepts 0 for the newest revision. An expired lease raises that.
+    const asked = revision === snapshot.revision ? 0 : revision
+    const { stdout } = await host.change(options)`scratch_etcdctl endpoint hashkv -w json --rev ${asked}`
+    if (asked || stdout.includes(`"revision":${revision},`)) replies.set(revision, stdout)
+  }
+  await cleanUp(host)
+  return replies
+}
 
 /** Stops the scratch etcd, and deletes its directory. */
 export const removeScratchEtcd = (run: Run, { host }: Workspace): Promise<void> =>

@@ -31,7 +31,8 @@ import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
 import { inspect, quorum } from '../../etcd/cluster/state.ts'
 import { hasLeader } from '../../etcd/cluster/writes.ts'
-import { isAheadOfLeader, survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
+import { survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
+import { differentData } from '../../etcd/health/data-choice.ts'
 import { keepsLackingVotes, lacksVotes, possibleVoters } from '../../etcd/health/election.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
@@ -39,6 +40,8 @@ import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { stopMember } from '../../etcd/service/replace-data.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { fetchPinned } from './choose-snapshot.ts'
+import { cannotKeep, stopOtherMembers } from './kept-survivor.ts'
+import { newestCopy } from './newest-survivor.ts'
 import { type RestoreRun, restoreCommand } from './options.ts'
 import { confirmRestore } from './patroni.ts'
 import { schemeSentence } from './preview.ts'
@@ -46,28 +49,32 @@ import { staging } from './staging.ts'
 import { oldestVersionOn } from './version.ts'
 
 /**
- * --from-survivor: turns the database of each member with data into a snapshot, and fetches the highest revision. Within one
- * cluster, that snapshot contains all the others. A backup with a higher revision wins. Undefined in a dry run.
+ * --from-survivor: turns the database of each member with data into a snapshot, and fetches the newest snapshot.
+ * A backup with a higher revision is offered instead. With --keep, only that member counts. Undefined in a dry run.
  */
 export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | undefined> {
   const { cluster, check, change } = run
-  const election = keepsLackingVotes(cluster)
-  const checkQuorum = () => check('Check that quorum is lost for good', quorumNotLost(run, election))
+  const kept = run.options.own.get('keep')
+  const election = kept ? undefined : keepsLackingVotes(cluster)
+  const notNeeded = () => (election ? quorumNotLost(run, election) : cannotKeep(run))
+  const checkQuorum = () =>
+    check(kept ? `Check the data of ${kept}` : 'Check that quorum is lost for good', notNeeded())
 
   await checkQuorum()
   const found = await findSurvivors(run)
-  if (found.unsaved.length) {
+  if (found.unsaved.length || kept) {
     await checkCapacity(run, await expectedFrom(found.survivors))
     await confirmRestore(run, await question(run, found.survivors))
   }
   // A disk with newer data may have been mounted while the question was open.
   await checkQuorum()
+  if (kept) await stopOtherMembers(run)
   const { survivors, unsaved } = await findSurvivors(run)
 
   // One check for all survivors, because the first stop changes its result.
   let lastCheck: Promise<unknown> | undefined
   const save = async (host: Host) => {
-    lastCheck ??= recheck(cluster, () => quorumNotLost(run, election))
+    lastCheck ??= recheck(cluster, notNeeded)
     await lastCheck
     const data = dataDirectory(cluster, host)
     const { etcdutl } = await installedEtcd(host)
@@ -97,8 +104,8 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
     member,
     manifest: await manifestFor(member, version),
   }))
-  const { member, manifest } = copies.sort((a, b) => b.manifest.revision - a.manifest.revision)[0]!
-  const backup = await newerBackup(run, member, manifest.revision)
+  const { member, manifest } = await newestCopy(run, copies)
+  const backup = kept ? undefined : await newerBackup(run, member, manifest.revision)
   await checkCapacity(run, backup?.manifest ?? manifest)
   if (backup) return useBackup(run, backup, manifest)
 
@@ -162,8 +169,9 @@ export async function uncopiedSurvivors(run: RestoreRun) {
     })
 }
 
-async function findSurvivors({ cluster }: RestoreRun) {
-  const survivors: Host[] = await survivorsOf(await inspect(cluster))
+async function findSurvivors({ cluster, options }: RestoreRun) {
+  const counts = ({ name }: Host) => name === (options.own.get('keep') ?? name)
+  const survivors: Host[] = (await survivorsOf(await inspect(cluster))).filter(counts)
   return { survivors, unsaved: await hostsWhere(survivors, async host => !(await savedDatabase(host))) }
 }
 
@@ -172,7 +180,8 @@ async function quorumNotLost(run: RestoreRun, election: Promise<boolean>) {
   const hasWaited = await election
   const state = await inspect(run.cluster)
   const { members } = state
-  if ((await hostsWhere(members, isAheadOfLeader)).length) return
+  const choice = await differentData(state)
+  if (choice) return choice
   if (await waitsForUnlistedPeer(members[0]!)) return
   const withLeader = await hostsWhere(members, hasLeader)
   if (withLeader.length)
@@ -206,9 +215,9 @@ async function quorumNotLost(run: RestoreRun, election: Promise<boolean>) {
 async function question({ cluster, options }: RestoreRun, survivors: Host[]): Promise<string> {
   const absent = options.own.list('without').join(', ')
   const lines = [
-    `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
-    (await inspect(cluster)).lists.length &&
-      'All members stop, and the highest revision is restored. Writes since the majority was set back are lost.',
+    options.own.has('keep')
+      ? `All members stop, and start again with the data of ${names(survivors)}. Writes that are only on other members are lost.`
+      : `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
     cluster.restoredPhase && `${schemeSentence(cluster)}.`,
     absent && `${absent} must stay off. Otherwise the old cluster can serve clients next to the new cluster.`,
     (await lacksVotes(await inspect(cluster))) &&

@@ -3,6 +3,7 @@ import type { OptionSpec, Options } from '../../../lib/cli/options.ts'
 import { listOption, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
+import { names } from '../../../lib/util/text.ts'
 import { isBackupName } from '../../etcd/backup/manifest.ts'
 import { requireSameCluster, type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { includedHosts } from '../../etcd/inventory/without.ts'
@@ -16,6 +17,7 @@ export type Own =
   | 'revision'
   | 'rehearse'
   | 'from-survivor'
+  | 'keep'
   | 'without'
   | 'set-up'
   | 'plaintext'
@@ -87,7 +89,13 @@ export const COMBINATIONS: Pick<OptionSpec, 'excludes' | 'requires'> = {
     rehearse: ['give-up', 'from-survivor', 'set-up', 'again'],
     plaintext: ['snapshot list', ...KEYS, 'give-up'],
   },
-  requires: { revision: KEYS, 'only-deleted': KEYS, foreign: ['snapshot'], again: ['snapshot'] },
+  requires: {
+    keep: ['from-survivor'],
+    revision: KEYS,
+    'only-deleted': KEYS,
+    foreign: ['snapshot'],
+    again: ['snapshot'],
+  },
 }
 
 /** Also verifies a snapshot file. @throws Problem exit 2 */
@@ -97,6 +105,9 @@ export const validateOptions: NonNullable<Definition<Own>['prepare']> = (cluster
     throw usage(`--revision ${revision} is not a revision`, { next: 'use a number from --revision list' })
 
   const included = includedHosts(cluster.members, options)
+  const kept = options.own.get('keep')
+  if (kept !== undefined && !included.some(({ name }) => name === kept))
+    throw usage(`--keep ${kept} is not a member of this restore`, { next: `use one of ${names(included)}` })
   if (snapshotName(options) && 2 * included.length <= cluster.members.length)
     throw usage(`Without ${options.own.list('without').join(', ')} there would be no majority`, {
       because: 'those members could keep serving clients as a second cluster',

@@ -14,6 +14,7 @@ import { listed, names } from '../../../lib/util/text.ts'
 import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { isRevoked } from '../../etcd/cluster/former-members.ts'
+import { differentHistories, notCompared } from '../../etcd/cluster/histories.ts'
 import {
   hasNewPeerAddress,
   isConnected,
@@ -27,7 +28,6 @@ import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster
 import { unfinishedOperation } from '../../etcd/cluster/unfinished-operation.ts'
 import { hasCorruptAlarm } from '../../etcd/cluster/writes.ts'
 import { refusedEtcdctl } from '../../etcd/health/etcdctl-faults.ts'
-import { divergedMember, notCompared } from '../../etcd/health/hashes.ts'
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 import { GUARDS } from '../../etcd/launcher/guards.ts'
 import { checkCapacity } from './checks.ts'
@@ -115,9 +115,10 @@ export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined>
       next: found.healthy.length < found.voters || found.cutLinks.length ? STATUS : tooFew,
     })
 
-  const diverged = await divergedMember(state, await hasCorruptAlarm(state))
-  if (others.some(({ name }) => name === diverged?.name))
-    return refuse(`the data of ${diverged!.name} differs, and could be copied`, { next: STATUS })
+  const histories = await differentHistories(state, await hasCorruptAlarm(state))
+  const [first, second] = histories.map(({ members }) => names(except(members, hosts))).filter(Boolean)
+  if (second)
+    return refuse(`the data of ${second} differs from ${first}, and could be copied`, { next: STATUS })
 
   const because = 'etcd adds no member while another member is down, or is a learner'
   const unlisted = unlistedMembers(state).filter(entry => !votes(state, entry))

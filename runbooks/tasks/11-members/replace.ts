@@ -12,6 +12,7 @@ import { etcdUnit, etcdUser } from '../../02-unit.ts'
 import { etcdctls } from '../../06-tls.ts'
 import backup from '../../08-backup.ts'
 import { checkPki } from '../../etcd/backup/restic/pki.ts'
+import { hasWritesOf } from '../../etcd/cluster/data-comparison.ts'
 import { giveDataParentsToRoot, plantedPaths } from '../../etcd/cluster/directories.ts'
 import { type Marker, markerOf, writeMarker } from '../../etcd/cluster/marker.ts'
 import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
@@ -26,7 +27,6 @@ import {
 } from '../../etcd/cluster/state.ts'
 import { REPLACING } from '../../etcd/cluster/unfinished-operation.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
-import { isAheadOfLeader } from '../../etcd/health/data.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { managedDirectory } from '../../etcd/inventory/managed-directory.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
@@ -93,7 +93,8 @@ export async function effectsOf(hosts: Host[], revokes: boolean): Promise<string
     return [
       `${name} stops, and joins again with etcd ${version}. Its data is renamed, not deleted.`,
       isOlder && `That finishes the upgrade to ${minor(version)}: an older member cannot join.`,
-      (await isAheadOfLeader(member)) && `The writes that only ${name} has are discarded.`,
+      (await hasWritesOf(peers[0], member)) === 'not-all' &&
+        `The writes that only ${name} has are discarded.`,
     ]
   })
   const revocation = revokes && 'The old certificates are revoked, and all clients reconnect once.'

@@ -1,11 +1,10 @@
-import { type Advice, type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
+import { type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
 import { clustersOf, renamedCluster } from '../../cluster/identity.ts'
 import { UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
-import { quorum, serving } from '../../cluster/state.ts'
+import { serving } from '../../cluster/state.ts'
 import { unfinishedUpgrade } from '../../cluster/versions.ts'
-import { setDataAside } from '../data.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 import type { ClusterReading, MemberReading } from './read.ts'
 
@@ -13,24 +12,6 @@ import type { ClusterReading, MemberReading } from './read.ts'
 
 const MEMBERS = runbookCommand('11-members')
 const CLUSTER = runbookCommand('04-cluster')
-
-/** A restore without the majority creates a new cluster on purpose. If that majority comes back, it has the old keys. */
-const endSplit = (members: MemberReading[], majority: number): Advice => {
-  const running = members
-    .filter(({ status }) => status)
-    .toSorted((a, b) => b.restoredAt.localeCompare(a.restoredAt))
-  const ids = running.map(({ host }) => clustersOf(host.cluster).findIndex(group => group.includes(host)) + 1)
-  const isRestored = running.every((one, at) => ids[at] === ids[0] || one.restoredAt < running[0]!.restoredAt)
-  const kept = isRestored ? ids[0] : ids.find(id => ids.filter(other => other === id).length >= majority)
-  if (!kept)
-    return 'find out which cluster the clients use, then replace the other members. No runbook decides this'
-  const others = running.filter((_, at) => ids[at] !== kept)
-  return [
-    `to keep the cluster of the ${isRestored ? 'last restore' : 'majority'}, and discard the keys that are only on ${names(others)}:`,
-    ...others.map(({ host }) => setDataAside(host, 'split')),
-    MEMBERS,
-  ]
-}
 
 /** What the guards refuse because the inventory does not describe the hosts. Any other advice would rely on that inventory. */
 export function* wrongInventory(cluster: ClusterReading): Findings {
@@ -51,18 +32,10 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
   yield* found(members.some(({ host }) => !host.status) ? fail : warn, 'version', otherMinor)
 }
 
-/** A split cluster, and members that have not joined. */
-export function* membership({ state, members, move, otherMembers }: ClusterReading): Findings {
-  const size = clustersOf(state).length
-  if (size > 1) {
-    const each = members.flatMap(({ name, status }) => (status ? `${name} to ${status.clusterId}` : []))
-    const next = endSplit(members, quorum(state.members.length))
-    yield fail('split-clusters', `The members belong to ${size} different clusters: ${each.join(', ')}`, next)
-    return
-  }
-
+/** Members that have not joined. */
+export function* membership({ state, move, otherMembers }: ClusterReading): Findings {
   const entries = state.lists[0]?.members
-  if (!entries) return
+  if (!entries || clustersOf(state).length > 1) return
   if (move) return yield warn('move', move.message, move.details.next)
   for (const { name, peerUrls } of entries)
     if (!name)

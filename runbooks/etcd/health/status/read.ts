@@ -3,6 +3,7 @@ import { gather } from '../../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { attempt } from '../../../../lib/util/functions.ts'
+import { memberBackups } from '../../backup/catalog.ts'
 import { backupsOn, type Manifest } from '../../backup/manifest.ts'
 import { isPkiCopyOutdated } from '../../backup/restic/pki.ts'
 import { lastCopyOf } from '../../backup/restic/service.ts'
@@ -13,7 +14,7 @@ import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { plantedFiles, unsafeBackupDirectory, unsafeDirectories } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { formerMembers } from '../../cluster/former-members.ts'
-import { parseMarker } from '../../cluster/marker.ts'
+import { differentHistories } from '../../cluster/histories.ts'
 import { unmanagedEtcd } from '../../cluster/other-etcd.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
@@ -21,8 +22,8 @@ import * as paths from '../../inventory/paths.ts'
 import { backends, configuredServers, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, virtualIpNotOnOneHost } from '../../network/virtual-ip.ts'
 import { outdatedCopyOfPki } from '../../pki/old-directory.ts'
+import { differentData } from '../data-choice.ts'
 import { diagnose } from '../diagnose.ts'
-import { divergedMember } from '../hashes.ts'
 import { keptVersion, newerData, pendingUpgrade } from '../minor-version.ts'
 import { differentMembers } from '../other-members.ts'
 import { REFUSE_MS } from '../preflight/clock.ts'
@@ -85,10 +86,6 @@ const readUpkeep = (host: Member, now: Date) =>
     files: readProtectedFiles(host),
     keptVersion: keptVersion(host),
     unsafePaths: allProblems([plantedFiles(host), unsafeDirectories(host, []), unsafeBackupDirectory(host)]),
-    /** The time of the last restore on this member, or empty. */
-    restoredAt: host
-      .text(paths.restoredMarker(host.cluster, host))
-      .then(text => parseMarker(text)?.timestamp ?? ''),
     slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
     diskUsed: readDiskPercent(host),
     backup: readBackup(host, now),
@@ -124,8 +121,8 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     upkeep: onAll(reachable(state.members), host => readUpkeep(host, now)),
     loadBalancers: onAll(reachable(state.loadBalancers), host => readLoadBalancer(host, now)),
     // A very recent backup can have writes from after the members were read.
-    earlierBackups: onAll(reachable(state.members), backupsOn).then(all =>
-      all.flat().filter(({ at }) => Date.parse(at) < now.getTime() - 60_000),
+    earlierBackups: memberBackups(state).then(all =>
+      all.filter(({ manifest }) => Date.parse(manifest.at) < now.getTime() - 60_000),
     ),
     machines: machineFindings(state),
     move: unfinishedMove(state),
@@ -147,14 +144,13 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
   // Every member reports all alarms of the cluster. The ID is 0 if etcd names no member.
   const errors = diagnosis.members.flatMap(({ status }) => status?.errors ?? [])
   const alarms = readAlarms(errors).map(({ member, alarm }) => ({ id: hexId(member), type: alarm }))
+  const isCorrupt = alarms.some(({ type }) => type === 'CORRUPT')
   return {
     ...facts,
     ...diagnosis,
     members: diagnosis.members.map((member, at) => ({ ...member, ...upkeep[at]! })),
     alarms,
-    diverged: await divergedMember(
-      state,
-      alarms.some(({ type }) => type === 'CORRUPT'),
-    ),
+    histories: await differentHistories(state, isCorrupt),
+    differentData: await differentData(state, isCorrupt),
   }
 }

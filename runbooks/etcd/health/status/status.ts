@@ -1,7 +1,7 @@
 import { adviceLines, runbookCommand } from '../../../../lib/errors/advice.ts'
 import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
-import { type Findings, onEach, unreachableHost, warn } from '../finding.ts'
+import { type Findings, fail, onEach, unreachableHost, warn } from '../finding.ts'
 import { isServing, memberFindings } from '../members.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
@@ -24,7 +24,6 @@ import {
   canFreeSpace,
   clusterSetBack,
   databaseSize,
-  differentData,
   failedBackup,
   fullDisk,
   futureBackup,
@@ -49,6 +48,25 @@ const postponed = (finding: Finding): Finding =>
       }
     : finding
 
+/** Different data causes these findings. Their advice would make the choice for the operator. */
+const EFFECTS_OF_DIFFERENT_DATA =
+  /^(member-down|member-unasked|no-leader|stalled|unhealthy|peer-disconnected|missing-member|cluster-set-back)$/
+
+const BLOCKS_CHOICE =
+  /^(host-unreachable|interrupted|former-member|unknown-member|unmanaged-etcd|other-cluster|version|disk)$/
+
+/** Puts the choice between different data in the place of its effects. Only faults that block every choice come earlier. */
+const withDataChoice = (findings: Finding[], { differentData, histories, machines }: Reading): Finding[] => {
+  if (!differentData) return findings
+  const involved = histories.flatMap(({ members }) => members.map(({ name }) => name))
+  const others = findings.filter(
+    ({ kind, host }) => !EFFECTS_OF_DIFFERENT_DATA.test(kind) || (host && !involved.includes(host)),
+  )
+  const blocks = (finding: Finding) => machines.includes(finding) || BLOCKS_CHOICE.test(finding.kind)
+  const choice = fail(differentData.kind!, differentData.message, differentData.details.next)
+  return [...others.filter(blocks), choice, ...others.filter(finding => !blocks(finding))]
+}
+
 /** All findings. Urgent findings come first, and causes come before their effects. */
 const findingsIn = (cluster: Reading): Finding[] => {
   const { state, members, loadBalancers } = cluster
@@ -72,7 +90,6 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...cluster.machines,
     ...memberFindings(cluster).filter(finding => !isRepeated(finding)),
     ...raised.filter(finding => !isFirst(finding)),
-    ...differentData(cluster),
     ...membership(cluster),
     ...clusterSetBack(cluster),
     ...each(state.loadBalancers, unreachableHost),
@@ -104,7 +121,8 @@ const findingsIn = (cluster: Reading): Finding[] => {
   ]
     .filter(finding => isVerified(finding, cluster))
     .map(finding => (keepsAdvice(finding) ? finding : postponed(finding)))
-  return [...all.filter(({ level }) => level === 'fail'), ...all.filter(({ level }) => level === 'warn')]
+  const urgent = all.filter(({ level }) => level === 'fail')
+  return [...withDataChoice(urgent, cluster), ...all.filter(({ level }) => level === 'warn')]
 }
 
 /** Starts again without a host that becomes unreachable during the read. The other hosts' answers are cached. */

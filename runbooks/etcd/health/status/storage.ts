@@ -3,7 +3,7 @@ import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { commandLine } from '../../../../lib/util/quote.ts'
 import { ago, bytes, count, listed, names } from '../../../../lib/util/text.ts'
-import { utcMinute } from '../../backup/catalog.ts'
+import { highestFirst, utcMinute } from '../../backup/catalog.ts'
 import { turnOnCompaction } from '../../cluster/compaction.ts'
 import { MOVE_DATA } from '../../cluster/disk-space.ts'
 import { listEntry } from '../../cluster/member-list.ts'
@@ -30,33 +30,12 @@ const backUpAgain = (host: Host, unit: string) => [
   runbookCommand('08-backup', '--now', '--limit', host.name),
 ]
 
-/** Only the hashes name the member. The leader compares the others with itself, so a corrupt leader blames a good member. */
-const corruption = ({ diverged, members }: ClusterReading) => {
-  const { host } = members.find(({ status, name }) => status && name !== diverged?.name) ?? members[0]!
-  return fail(
-    'alarm-corrupt',
-    `Alarm CORRUPT: the data of ${diverged?.name ?? 'an unknown member'} differs. etcd refuses writes`,
-    diverged
-      ? [
-          runbookCommand('11-members', '--replace', diverged.name),
-          'then clear the alarm:',
-          etcdctlOn(host, 'alarm', 'disarm'),
-        ]
-      : [
-          'compare the members, then see "Clear a CORRUPT alarm" in docs/restore.md:',
-          etcdctlOn(host, 'endpoint', 'hashkv', '-w', 'table', '--command-timeout=5m'),
-        ],
-  )
-}
-
-/** Corruption that etcd has not detected. */
-export function* differentData(cluster: ClusterReading): Findings {
-  const member = cluster.diverged
-  if (!member || cluster.alarms.some(({ type }) => type === 'CORRUPT')) return
-  const message = `The data of ${member.name} differs from the other members. Do not restart them: they could receive its data`
-  const next = runbookCommand('11-members', '--replace', member.name)
-  yield { ...fail('different-data', message, next), host: member.name }
-}
+/** Without hashes, no member can be named. The leader compares the others with itself, so a corrupt leader blames a good member. */
+const corruption = (host: Host) =>
+  fail('alarm-corrupt', 'Alarm CORRUPT: the data of an unknown member differs. etcd refuses writes', [
+    'compare the members, then see "Clear a CORRUPT alarm" in docs/restore.md:',
+    etcdctlOn(host, 'endpoint', 'hashkv', '-w', 'table', '--command-timeout=5m'),
+  ])
 
 /** One finding for each type of alarm (etcd docs, "Space quota" and "Data corruption"). */
 export function* alarms(cluster: ClusterReading): Findings {
@@ -79,8 +58,8 @@ export function* alarms(cluster: ClusterReading): Findings {
         freeSpace(cluster.state),
         turnOnCompaction(cluster.state),
       ])
-    else if (type === 'CORRUPT') yield corruption(cluster)
-    else yield alarm('etcd has raised an alarm', etcdctlOn(host, 'alarm', 'list'))
+    else if (type !== 'CORRUPT') yield alarm('etcd has raised an alarm', etcdctlOn(host, 'alarm', 'list'))
+    else if (!cluster.differentData) yield corruption(host)
   }
 }
 
@@ -199,17 +178,27 @@ export function* futureBackup({ host, name, futureBackup: backup }: MemberReadin
 export function* clusterSetBack({ members, earlierBackups }: ClusterReading): Findings {
   const status = members.find(member => member.role === 'leader' && isServing(member))?.status
   if (!status) return
-  const [backup] = earlierBackups
-    .filter(({ clusterId, revision }) => clusterId === status.clusterId && revision > Number(status.revision))
-    .sort((a, b) => b.revision - a.revision)
-  if (!backup) return
+  const ahead = earlierBackups
+    .filter(
+      ({ manifest }) =>
+        manifest.clusterId === status.clusterId && manifest.revision > Number(status.revision),
+    )
+    .sort((a, b) => highestFirst(a.manifest, b.manifest))
+  if (!ahead[0]) return
+  const { member, manifest } = ahead[0]
+  const directory = backupDirectory(member.cluster)
+  const moveAway = (host: Host) => {
+    const files = ahead.flatMap(one => (one.member === host ? one.manifest.file.replace(/db$/, '*') : []))
+    return onHost(host, `cd ${directory} && mkdir -p set-back && mv -t set-back ${files.join(' ')}`)
+  }
   yield fail(
     'cluster-set-back',
-    `The cluster was set back in time. It has revision ${status.revision}, but a backup on ${backup.member} has ${backup.revision}`,
+    `The cluster was set back in time. You must choose which data to keep: a backup on ${member.name} (revision ${manifest.revision}), or the cluster (revision ${status.revision})`,
     [
-      'restore that backup, and discard the writes since the cluster was set back:',
-      runbookCommand('09-restore', '--snapshot', backup.file),
-      'or keep the current data, and move the backups with a higher revision off the members',
+      'To keep the data of the backup, and lose the writes since the cluster was set back:',
+      runbookCommand('09-restore', '--snapshot', manifest.file),
+      'To keep the current data, move the backups with a higher revision away:',
+      [...new Set(ahead.map(({ member }) => member))].map(moveAway),
     ],
   )
 }

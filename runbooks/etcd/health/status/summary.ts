@@ -33,7 +33,7 @@ const availability = (cluster: ClusterReading): string => {
   if (serving < needed) return `Only ${serve}. Quorum needs ${needed}, so the cluster accepts no writes`
   if (alarms.length)
     return `${serve} reads. The alarm ${listed([...new Set(alarms.map(({ type }) => type))])} stops writes`
-  if (cluster.diverged) return `${serve}, but ${cluster.diverged.name} has different data`
+  if (cluster.differentData) return `${serve}, but the members have different data`
   const full = members.filter(({ fileShortage }) => fileShortage?.isAtLimit)
   if (full.length) return `${serve}, but new clients cannot connect to ${names(full)}`
   if (voters === 1) return `${serve}. If it fails, writes stop`

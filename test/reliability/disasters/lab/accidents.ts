@@ -99,7 +99,7 @@ export const dataLosses: Disaster[] = [
         await shell(testbed, await testbed.leader(), 'systemctl restart etcd')
       await shell(testbed, 'etcd3', 'systemctl start etcd --no-block')
     },
-    finding: /set back in time/,
+    finding: /^different-data/,
   },
   {
     id: 'stale backup',

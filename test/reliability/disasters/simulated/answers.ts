@@ -64,7 +64,12 @@ export const etcdOutput = (raft: Raft, node: Node, script: string): string | und
   if (script.startsWith('health_pages')) return `{"health":"${commits}"}`
   if (script.startsWith('etcdctl member list')) return list
   if (script.includes('current_revision')) return String(header.revision)
-  if (script.includes('hashkv')) return JSON.stringify([{ HashKV: { hash: writes } }])
+  const [, hashed] = /hashkv .*--rev (\d+)/.exec(script) ?? []
+  if (hashed)
+    return JSON.stringify([
+      { HashKV: { header, hash: Math.min(Number(hashed) || header.revision, header.revision) } },
+    ])
+  if (script.includes('get health')) return commits ? JSON.stringify({ header }) : ''
   if (script.includes('--consistency=s')) return JSON.stringify({ header, count: writes })
   if (script.endsWith('echo serves'))
     return raft.peersOf(node).some(peer => script.includes(peer.address) && raft.commits(peer))

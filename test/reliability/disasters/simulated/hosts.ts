@@ -105,6 +105,7 @@ export const withRaft = (
   }
 
   const etcdutl = (node: Node, [, verb, copy = '', ...words]: string[]) => {
+    if (copy.endsWith('survivor.db')) return
     const { writes, bump } = snapshots.get(basename(copy, '.db'))!.data
     if (verb === 'status') return { stdout: `{"revision":${writes + bump}}` }
     const flag = (name: string) => words.find(word => word.startsWith(`--${name}=`))!.slice(name.length + 3)

@@ -40,10 +40,10 @@ const FAULTS: [string, Hosts, RegExp][] = [
   [
     'a newer member that starts after a majority was set back',
     {
-      etcd1: at(1, 10),
+      etcd1: leaderThatReads(10),
       etcd3: { ...at(3, 28, 'unknown'), units: { 'etcd.service': { ActiveState: 'activating' } } },
     },
-    /^etcd3 has revision 28/,
+    /^.*must choose.*etcd3 \(revision 28/,
   ],
   [
     'one torn log',
@@ -68,13 +68,13 @@ const FAULTS: [string, Hosts, RegExp][] = [
   ['an unknown error', { etcd3: crashes('fatal error: fault') }, /^etcd3 .*04-cluster.* --replace etcd3\n/],
   [
     'a majority that was set back',
-    { etcd1: at(1, 10), etcd3: at(3, 28, 'stalled') },
-    /^etcd3 has revision 28.*--from-survivor.*\n(?!etcd3)/,
+    { etcd1: leaderThatReads(10), etcd3: at(3, 28, 'stalled') },
+    /^.*must choose.*etcd3 \(revision 28.*--keep etcd3.*--replace etcd3\n(?!etcd3)/,
   ],
   [
     'a newer member that follows an older majority',
     { etcd1: leaderThatReads(10), etcd3: at(3, 13) },
-    /^etcd3 has revision 13.*--from-survivor/,
+    /^.*must choose.*etcd3 \(revision 13.*--keep etcd3/,
   ],
   [
     'a torn log and a machine that is off',
@@ -113,7 +113,7 @@ const HARMLESS: [string, Hosts][] = [
 ]
 for (const [name, hosts] of HARMLESS)
   test(`${name} is not a reason to replace data`, async () =>
-    assert.doesNotMatch(await findings(hosts), /cannot start: it has|set back/))
+    assert.doesNotMatch(await findings(hosts), /cannot start: it has|must choose/))
 
 for (const [name, revision, clusterId, usesBackup] of [
   ['a backup with a higher revision', 10, 'a1', true],

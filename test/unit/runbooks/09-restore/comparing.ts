@@ -6,18 +6,11 @@ import { restorable } from './restorable.ts'
 
 export const KEYS = ['--keys', '/a/']
 const COMMANDS = [
-  ...[
-    'retry',
-    'require_trailer',
-    'rm',
-    'install',
-    'chmod',
-    'systemd-run',
-    'isolation_check',
-    'half_of_free_memory',
-    'scratch_listen_flags',
-  ],
-  ...['scratch_etcdctl', 'record_scratch_revision', 'compare_keys', 'read_history', 'for_each_batch'],
+  'require_trailer',
+  'record_scratch_revision',
+  'compare_keys',
+  'read_history',
+  'for_each_batch',
   binary(cluster(), 'etcdutl'),
 ]
 

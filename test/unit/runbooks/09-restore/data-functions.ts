@@ -22,8 +22,26 @@ export const rename = (m: Machine, from: string, to: string) => {
   for (const [path, file] of all) m.files.set(to + path.slice(from.length), file)
 }
 
+const SCRATCH_ETCD = [
+  'retry',
+  'rm',
+  'install',
+  'chmod',
+  'systemd-run',
+  'isolation_check',
+  'half_of_free_memory',
+  'scratch_listen_flags',
+  'scratch_etcdctl',
+]
+
 /** The simulated shell functions of a restore that need only their own machine. A returned string is a failure. */
 export const dataFunctions: More['functions'] = {
+  ...Object.fromEntries(SCRATCH_ETCD.map(name => [name, () => {}])),
+  'scratch_etcdctl endpoint hashkv': m => {
+    const saved = [...m.files].find(([path]) => path.endsWith('/survivor'))![1]
+    const { revision, hash } = JSON.parse(saved.text!).status
+    return { stdout: JSON.stringify({ revision, hash }) }
+  },
   begin_copy: () => {},
   finish_copy: (m, [staging, sum]) => void m.files.set(`${staging}/${sum}.db`, entry()),
   discard_if_damaged: () => {},

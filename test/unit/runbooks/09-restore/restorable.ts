@@ -108,6 +108,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
   }
 
   const etcdutl = (m: Machine, [, verb, copy = '', ...words]: string[]) => {
+    if (copy.endsWith('survivor.db')) return
     if (!m.files.has(copy)) return 'there is no copy'
     if (verb === 'status') return { stdout: '{"revision":5}' }
     const flag = (name: string) => words.find(word => word.startsWith(`--${name}=`))?.slice(name.length + 3)

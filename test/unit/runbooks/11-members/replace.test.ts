@@ -253,5 +253,5 @@ test('during a CORRUPT alarm, --replace hashes a large database before it trusts
   })
   for (const machine of w.machines.values()) machine.size = 2e8
   w.database.otherAlarm = 'memberID:2 alarm:CORRUPT'
-  await assert.rejects(w.run(members, REPLACE), { exit: 5, message: /data of etcd1 differs/ })
+  await assert.rejects(w.run(members, REPLACE), { exit: 5, message: /data of etcd1 differs from etcd3/ })
 })

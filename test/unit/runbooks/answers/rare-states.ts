@@ -3,12 +3,12 @@ import { directory } from '../../../../lib/resources/directories.ts'
 import { HEADER, isAsPackaged } from '../../../../lib/resources/files.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { copyServiceResources } from '../../../../runbooks/etcd/backup/restic/service.ts'
+import { isAheadOf } from '../../../../runbooks/etcd/cluster/data-comparison.ts'
 import { dataParentDirectory } from '../../../../runbooks/etcd/cluster/directories.ts'
+import { differentHistories } from '../../../../runbooks/etcd/cluster/histories.ts'
 import { uncoveredAddress } from '../../../../runbooks/etcd/cluster/identity.ts'
 import { type Member, startupTask } from '../../../../runbooks/etcd/cluster/state.ts'
-import { isAheadOfLeader } from '../../../../runbooks/etcd/health/data.ts'
 import { explainEtcdctl } from '../../../../runbooks/etcd/health/etcdctl-faults.ts'
-import { divergedMember } from '../../../../runbooks/etcd/health/hashes.ts'
 import { fsyncProblem } from '../../../../runbooks/etcd/health/preflight/disks.ts'
 import { networkProblems } from '../../../../runbooks/etcd/health/preflight/network.ts'
 import { oldResticOn } from '../../../../runbooks/etcd/health/preflight/packages.ts'
@@ -57,8 +57,8 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   startupTask(member),
   installedEtcd(member),
   uncoveredAddress(like(member, { peerAddress: '10.0.1.11' }), []),
-  isAheadOfLeader(like(member, { status: { ...member.status, revision: 99 } })),
-  divergedMember({
+  isAheadOf(member, like(member, { status: { ...member.status, revision: 99 } })),
+  differentHistories({
     ...member.cluster,
     members: member.cluster.members.map(one => like(one, { status: { ...one.status, size: 1e9 } })),
   }),

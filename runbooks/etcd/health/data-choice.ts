@@ -1,0 +1,84 @@
+import {
+  type Advice,
+  listOption,
+  type Problem,
+  refused,
+  runbookCommand,
+} from '../../../lib/errors/problem.ts'
+import { except, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { count, names } from '../../../lib/util/text.ts'
+import { differentHistories, type History } from '../cluster/histories.ts'
+import { clustersOf, isIn } from '../cluster/identity.ts'
+import { type ClusterState, hasManagedSettings, quorum } from '../cluster/state.ts'
+import { commits } from '../cluster/writes.ts'
+import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
+
+// Where histories differ, each may have acknowledged writes that the others lack. So only the operator can choose.
+
+export const HOW_TO_CHOOSE =
+  'Stop the clients first. Each choice renames the other data: see “Choose between different data” in docs/restore.md.'
+
+const describe = ({ members, revision }: History): string => {
+  const { status } = members[0]!
+  const keys = status?.keys ? `, ${count(status.keys, 'key')}` : ''
+  return `${names(members)} (revision ${revision}${status ? keys : ', no leader'})`
+}
+
+/** A majority of both the inventory and the member list can add the other members again, without an outage. */
+const canAddOthers = async (state: ClusterState, { members }: History, hasAlarm: boolean) => {
+  const list = state.lists.find(list => isIn(list, members[0]!))
+  const voters = list?.members.filter(({ isLearner }) => !isLearner) ?? []
+  const healthy = await hostsWhere(members, one => one.status && one.hasData && (hasAlarm || commits(one)))
+  return healthy.length >= quorum(Math.max(voters.length, state.members.length))
+}
+
+const keep = async (
+  state: ClusterState,
+  kept: History,
+  all: History[],
+  hasAlarm: boolean,
+): Promise<Advice> => {
+  const others = all.flatMap(history => (history === kept ? [] : history.members))
+  const effect = `To keep the data of ${names(kept.members)}, and lose the writes that are only on ${names(others)}:`
+  const source = kept.members.find(member => member.hasData)
+  // etcd serves from its deleted files for a while.
+  if (!source)
+    return [
+      effect,
+      runbookCommand('08-backup', '--now', '--limit', kept.members[0]!.name),
+      'then restore the file that this command prints:',
+      runbookCommand('09-restore', '--snapshot', 'FILE'),
+    ]
+  if (!(await canAddOthers(state, kept, hasAlarm))) {
+    const without = listOption('--without', except(state.members, reachable(state.members)))
+    return [effect, runbookCommand('09-restore', '--from-survivor', '--keep', source.name, without)]
+  }
+  // A member that is down blocks every join.
+  const replaced = state.members.filter(one => others.includes(one) || (one.hasData && !one.status))
+  return [
+    effect,
+    runbookCommand('11-members', listOption('--replace', replaced)),
+    hasAlarm && ['then clear the alarm:', etcdctlOn(source, 'alarm', 'disarm')],
+  ]
+}
+
+/** The members have different data. `next` has one choice for each history. `hasAlarm` is about the alarm CORRUPT. */
+export const differentData = async (state: ClusterState, hasAlarm = false): Promise<Problem | undefined> => {
+  const histories = await differentHistories(state, hasAlarm)
+  if (!histories.length) return
+  const clusters = clustersOf(state).length
+  const [kind, fault] =
+    clusters > 1
+      ? ['split-clusters', `The members belong to ${clusters} different clusters`]
+      : hasAlarm
+        ? ['alarm-corrupt', 'Alarm CORRUPT: etcd refuses writes, because the members have different data']
+        : ['different-data', 'The members have different data. Do not restart them']
+  const isManaged = histories.some(({ members }) => members.some(hasManagedSettings))
+  const choices = histories.map(history => isManaged && keep(state, history, histories, hasAlarm))
+  return refused(`${fault}. You must choose which data to keep: ${histories.map(describe).join(', or ')}`, {
+    kind,
+    next: isManaged
+      ? [HOW_TO_CHOOSE, await Promise.all(choices)]
+      : 'save a snapshot of each cluster. Then list only the members of one cluster in the inventory, and adopt that cluster',
+  })
+}

@@ -1,0 +1,37 @@
+import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { except, type Host, onAll } from '../../../lib/steps/host.ts'
+import { hasWritesOf } from '../../etcd/cluster/data-comparison.ts'
+import { hasQuorum } from '../../etcd/cluster/quorum.ts'
+import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
+import { survivorsOf } from '../../etcd/health/data.ts'
+import { stopMember } from '../../etcd/service/replace-data.ts'
+import { includedMembers, type RestoreRun } from './options.ts'
+import { QUICK } from './staging.ts'
+
+// --keep: the operator has chosen the data of one member. The other members may still have quorum.
+
+/** The member has no data, or a cluster with quorum already has exactly that data. */
+export async function cannotKeep({ cluster, options }: RestoreRun) {
+  const state = await inspect(cluster)
+  const name = options.own.get('keep')
+  const kept = (await survivorsOf(state)).find(member => member.name === name)
+  if (!kept) return refused(`${name} has no usable data`, { next: runbookCommand('status') })
+  const others = except(state.members, [kept])
+  const results = await onAll(others, other =>
+    Promise.all([hasWritesOf(kept, other), hasWritesOf(other, kept)]),
+  )
+  if (results.flat().every(result => result === 'all') && (await hasQuorum(state)))
+    return refused(`All members already have the data of ${name}, and the cluster has quorum`, {
+      next: ['this restore is not needed. If clients still fail, find the cause:', runbookCommand('status')],
+    })
+}
+
+/** They stop first, because their leader could overwrite the chosen data. */
+export async function stopOtherMembers(run: RestoreRun) {
+  const others = (await inspectMembers(includedMembers(run))).filter(
+    ({ name, service }) => name !== run.options.own.get('keep') && service.ActiveState !== 'inactive',
+  )
+  const onFailure = { ...QUICK, state: 'no data was replaced. Some members may be stopped' }
+  const stop = (host: Host) => host.change(onFailure)`${stopMember(host, 1)}`
+  await run.change('Stop the other members', others, stop, QUICK)
+}

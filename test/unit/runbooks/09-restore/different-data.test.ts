@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import { siteOf } from '../../../reliability/disasters/simulated/disaster.ts'
+import { simulateHosts } from '../../../reliability/disasters/simulated/hosts.ts'
+import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { lose } from '../promises/fixture.ts'
+import { restorable } from './restorable.ts'
+
+const KEEP = ['--from-survivor', '--keep']
+
+/** etcd1 has revision 10, and the hash 1 for revision 9. etcd2 has revision 9, and gives this reply. */
+const twoSurvivors = (reply: string) => {
+  const w = restorable(5, undefined, {
+    functions: {
+      'scratch_etcdctl endpoint hashkv': (_, words, { name }) => ({
+        stdout: name === 'etcd2' ? reply : `"revision":10,"hash":${words.at(-1) === '9' ? 1 : 7}`,
+      }),
+    },
+  })
+  lose(w, 'etcd3', 'etcd4', 'etcd5')
+  w.survivorRevisions['etcd1'] = 10
+  const hasRevision = (revision: number) => w.holds(snapshotOf(41 + revision, { revision }).manifest)
+  return Object.assign(w, { hasRevision })
+}
+
+test('the highest revision is restored after one question, if it has the writes of the other survivor', async () => {
+  const w = twoSurvivors('"revision":9,"hash":1')
+  await w.restore(['--from-survivor'])
+  assert.deepEqual([w.asked.length, w.hasRevision(10)], [1, true])
+})
+
+test('survivors with different data need a choice, which can be the lower revision', async () => {
+  const w = twoSurvivors('"revision":9,"hash":2')
+  w.addBackup('etcd1', snapshotOf(1, { revision: 10 }))
+  await assert.rejects(w.restore(['--from-survivor']), ({ exit, details }: Problem) => {
+    assert.match(adviceText(details.next), /--keep etcd1\n.*\n.*--keep etcd2$/)
+    return exit === 5
+  })
+  await w.restore([...KEEP, 'etcd2'])
+  assert.match(w.asked.at(-1)!, /with the data of etcd2/)
+  assert.ok(w.hasRevision(9))
+})
+
+for (const [cause, reply] of [
+  ['a compaction', '"revision":9,"hash":2,"compact_revision":5'],
+  ['an expired lease', '"revision":10,"hash":2'],
+  ['a failed hash', ''],
+])
+  test(`the restore asks again if ${cause} prevents the comparison`, async () => {
+    const w = twoSurvivors(reply!)
+    await w.restore(['--from-survivor'])
+    assert.match(w.asked[1]!, /data of etcd1.*only on etcd2/)
+  })
+
+test('--keep stops a serving majority before it starts the chosen member', async () => {
+  const w = restorable()
+  w.machines.get('etcd3')!.runs = false
+  await w.restore([...KEEP, 'etcd3'])
+  const [before] = w.log.join('\n').split('etcd3: systemctl start')
+  for (const name of ['etcd1', 'etcd2']) assert.match(before!, new RegExp(`${name}: .*systemctl stop`))
+})
+
+test('--keep refuses an empty member', async () => {
+  const w = twoSurvivors('')
+  await assert.rejects(w.restore([...KEEP, 'etcd3']), { exit: 5, message: /no usable data/ })
+  assert.deepEqual(w.log, [])
+})
+
+test('--keep refuses a healthy cluster', async () => {
+  const error = await siteOf(await simulateHosts(3)).run('09-restore', [...KEEP, 'etcd2'])
+  assert.match(error!.message, /already have the data of etcd2/)
+})
