@@ -2,6 +2,10 @@ import { type TlsPhase, tlsPhaseOf } from '../../../runbooks/etcd/config/etcd-ya
 import { flagsIn } from '../../../runbooks/etcd/config/styles.ts'
 import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { configFile } from '../../../runbooks/etcd/inventory/paths.ts'
+import { temporaryFolder } from './temporary-folder.ts'
+
+/** A test that creates this directory must not affect other test files, or later runs. */
+const MISSING_PKI = `${temporaryFolder()}/pki`
 
 /** A member called `name` at an address; everything else is the default. */
 export const member = (name: string, address: string, rest: Partial<HostSpec> = {}): HostSpec => ({
@@ -51,7 +55,7 @@ export const cluster = (
     packages: [],
   },
   pki: {
-    directory: '/nonexistent/pki',
+    directory: MISSING_PKI,
     algorithm: 'ecdsa-p256',
     caDays: 3650,
     leafDays: 365,
