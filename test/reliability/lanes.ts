@@ -4,6 +4,7 @@ import type { Lane } from './case.ts'
 import { madeUp, recorded } from './checker/lane.ts'
 import { realClients } from './clients/lane.ts'
 import { disasterLanes } from './disasters/lab/lane.ts'
+import { seededLanes } from './disasters/seeded/lane.ts'
 import { simulatedDisasters } from './disasters/simulated/lane.ts'
 import { hostInputs } from './inputs/hosts.ts'
 import { inputLanes } from './inputs/lane.ts'
@@ -38,6 +39,7 @@ const onLabs: Lane[] = [
     inventory: withVirtualAddress,
   }),
   ...disasterLanes,
+  ...seededLanes,
   hostInputs,
   operators,
   powerCuts,

@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
-import type { Writable } from 'node:stream'
+import type { Readable, Writable } from 'node:stream'
 import type { Event, Stamped } from '../../lib/output/events.ts'
 import { attempt } from '../../lib/util/functions.ts'
+import { commandLine } from '../../lib/util/quote.ts'
 import { ROOT } from '../lab/paths.ts'
 import { adviceText, remarkText } from '../unit/simulation/advice.ts'
 import type { TestLab } from './lab.ts'
@@ -30,10 +31,15 @@ export type RunOptions = {
   machine?: string
   /** The input on descriptors 3, 4 and so on. */
   descriptors?: string[]
+  /** Gives the run a terminal, and types this answer to each question. It excludes `descriptors`. */
+  answer?: (question: string) => string
 }
 
 /** A command prefix that sets another host name (unshare(1)). */
 const asMachine = (name: string) => ['unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', name]
+
+/** Runs a command on a terminal (script(1)), with its standard output on descriptor 3. */
+const onTerminal = (words: string[]) => ['script', '-qec', `exec ${commandLine(words)} >&3 3>&-`, '/dev/null']
 
 /** Starts `zx runbooks/BOOK.ts --hosts INVENTORY --json …` and reads its events. */
 export const startRun = (
@@ -42,15 +48,18 @@ export const startRun = (
   flags: string[] = [],
   options: RunOptions = {},
 ): Running => {
-  const { descriptors = [] } = options
-  const [file, ...words] = [
+  const { descriptors = [], answer } = options
+  const command = [
     ...(options.machine ? asMachine(options.machine) : []),
     `${ROOT}bin/zx`,
     `${ROOT}runbooks/${book}.ts`,
     ...['--hosts', inventory, '--json', ...flags],
   ]
+  const [file, ...words] = answer ? onTerminal(command) : command
   const child = spawn(file!, words, {
-    stdio: ['ignore', 'pipe', 'pipe', ...descriptors.map(() => 'pipe' as const)],
+    stdio: answer
+      ? ['pipe', 'pipe', 'ignore', 'pipe']
+      : ['ignore', 'pipe', 'pipe', ...descriptors.map(() => 'pipe' as const)],
     cwd: options.cwd ?? ROOT,
     env: { ...process.env, ...options.env },
   })
@@ -60,16 +69,20 @@ export const startRun = (
   const events: Event[] = []
   const waiting = new Set<() => void>()
   let stderr = ''
-  child.stderr!.setEncoding('utf8').on('data', text => {
+  const [output, errors] = answer
+    ? [child.stdio[3] as Readable, child.stdout!]
+    : [child.stdout!, child.stderr!]
+  errors.setEncoding('utf8').on('data', text => {
     stderr += text
   })
-  const lines = createInterface({ input: child.stdout! })
+  const lines = createInterface({ input: output })
   lines.on('line', line => {
     // SIGKILL can cut the last line short.
     const event = attempt(() => JSON.parse(line) as Stamped)
     if (!event) return
     events.push(event)
     options.onEvent?.(event, child)
+    if (answer && event.event === 'question') child.stdin!.write(`${answer(event.question)}\n`)
     for (const look of waiting) look()
   })
   const closed = new Promise<number | null>(resolve => child.once('close', resolve))

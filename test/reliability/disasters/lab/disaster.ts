@@ -79,13 +79,13 @@ const namesFaults = ({ finding, faults = {} }: Disaster, findings: Finding[]): b
       )
 
 /** Runs the commands for hosts that come before the first runbook, as they are printed. Returns a line for each. */
-const runOnHosts = async (advice: Advice): Promise<string | undefined> => {
+export const runOnHosts = async (advice: Advice): Promise<string | undefined> => {
   const done: string[] = []
   for (const line of adviceLines(advice)) {
     if ('runbook' in line) break
     // Reading a log repairs nothing.
     if (!('host' in line) || line.command.includes('journalctl')) continue
-    await promisify(exec)(line.command)
+    await promisify(exec)(line.command, { timeout: 120_000 })
     done.push(`a command on ${line.host}`)
   }
   return done.join('\n') || undefined
