@@ -24,7 +24,7 @@ import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { membersThatLeft, revokedLoadBalancers, whoLeft } from './etcd/cluster/former-members.ts'
-import { newAddress } from './etcd/cluster/identity.ts'
+import { isOutsider, newAddress } from './etcd/cluster/identity.ts'
 import { type Marker, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { inspect, inspectMember, inspectMembers, leader, serving } from './etcd/cluster/state.ts'
@@ -37,6 +37,7 @@ import { drain } from './etcd/network/drain.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
+import { removeEntry } from './etcd/service/remove-entry.ts'
 import { stopMember } from './etcd/service/replace-data.ts'
 import { etcdService, transferLeadership } from './etcd/service/restart.ts'
 import { confirmRevocation } from './etcd/service/revoke.ts'
@@ -232,6 +233,7 @@ async function replaceMembers(run: Run, hosts: Host[]) {
     await emptyDataDirectory(run, host, marker, async () => {
       await hasMajority()
       await drain(cluster, host)
+      if (isOutsider(await inspectMember(host))) return
       // The etcdctl of this member may be broken. etcd also transfers leadership when it stops.
       await transferLeadership(host).catch(hasMajority)
     })
@@ -301,6 +303,6 @@ async function removeMember({ cluster, check, change }: Run, entry: ListedMember
     // A member that is removed while it runs fails its open requests. A regular stop finishes them.
     if (host && (await canStopBeforeRemoval(host, entry))) await host.change`${stopMember(host)}`
     const onFailure = { state: `${nameOrId(entry)} may be stopped, but still counts towards quorum` }
-    await peer.change(onFailure)`retry_unless 'member not found' etcdctl member remove ${entry.id}`
+    await removeEntry(peer, entry, { planned: [], onFailure })
   })
 }

@@ -17,11 +17,12 @@ import { connectedClients } from './etcd/clients/endpoints.ts'
 import { markAsLeft, revokedHosts } from './etcd/cluster/former-members.ts'
 import { markerOf, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
-import { etcdctlAt, inspect, inspectMember, tlsPhaseFor } from './etcd/cluster/state.ts'
+import { inspect, inspectMember, tlsPhaseFor } from './etcd/cluster/state.ts'
 import { oldMembers } from './etcd/cluster/unfinished-move.ts'
 import { url } from './etcd/inventory/formats.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
+import { removeEntry } from './etcd/service/remove-entry.ts'
 import { disableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
 import { cannotMove, requireMoveSettings, requireUrl, unusableOldCluster } from './tasks/16-move/checks.ts'
 
@@ -148,8 +149,7 @@ async function leave({ cluster, members, options, change }: Run, host: Host) {
       await host.change`${disableMember(host, { format: 1, again: '16-move.ts --back', stage: 'stopping', timestamp })}`
     if (isLeader)
       await host.change`retry_unless 'no leader endpoint given' etcdctl move-leader ${successor.id}`
-    if (entry)
-      await peer.change`retry_unless 'member not found' ${etcdctlAt(cluster.oldClusterUrl)} member remove ${entry.id}`
+    if (entry) await removeEntry(peer, entry, { planned: [host] })
     if (host.unreachable) return
     await host.change({ timeout: 120 })`
       systemctl disable etcd-backup.timer 2>/dev/null || :

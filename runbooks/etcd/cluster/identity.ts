@@ -14,7 +14,7 @@ import { readCaFiles } from '../pki/trusted-cas.ts'
 import { isDiscoveryToken, withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { groupByCluster } from './groups.ts'
-import { hasNewPeerAddress, hostIn } from './member-list.ts'
+import { copiedEntry, hasNewPeerAddress, hostIn } from './member-list.ts'
 import { type ClusterState, hasManagedSettings, type Member, quorum } from './state.ts'
 
 // Checks that the cluster on the hosts is the cluster in the inventory.
@@ -107,6 +107,10 @@ export const isIn = (list: MemberList, { status }: Member): boolean =>
 
 /** The members that have a leader, by cluster. The largest cluster comes first. More than one cluster is a split. */
 export const clustersOf = ({ members }: ClusterState): Member[][] => groupByCluster(members)
+
+/** The host serves another cluster than the largest, or has the ID of another member. */
+export const isOutsider = (member: Member): boolean =>
+  copiedEntry(member) !== undefined || clustersOf(member.cluster).slice(1).flat().includes(member)
 
 /** The members do not form one cluster, or have lost their peer addresses. */
 export const severalClusters = async (state: ClusterState): Promise<Problem | undefined> => {

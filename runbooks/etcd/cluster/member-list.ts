@@ -24,25 +24,75 @@ export const peerEndpoint = ({ cluster, peerAddress }: Host): string =>
 export const hasPeerEndpoint = (endpoint: string, { peerUrls }: ListedMember): boolean =>
   peerUrls.some(url => url.endsWith(`//${endpoint}`))
 
-/** A member's entry. Before its first start an entry has no name. An unmanaged member may have another name and peer URL. */
-export const listEntry = (
+const entriesOf = ({ lists }: ClusterState): ListedMember[] => lists[0]?.members ?? []
+
+const isAt = (host: Host, entry: ListedMember): boolean => hasPeerEndpoint(peerEndpoint(host), entry)
+
+/** The entry whose ID this host has, although its peer URL shows that it belongs to another host. */
+export const copiedEntry = (
   member: Member,
-  entries = member.cluster.lists[0]?.members ?? [],
+  entries = entriesOf(member.cluster),
 ): ListedMember | undefined => {
-  const hasId = ({ id }: ListedMember) => id === member.status?.id
-  const hasEndpoint = (entry: ListedMember) => hasPeerEndpoint(peerEndpoint(member), entry)
-  // Each member chooses its name and URLs, so several entries can claim them.
-  const best = (claims: ListedMember[]) => claims.find(hasId) ?? claims.find(hasEndpoint) ?? claims[0]
-  return (
-    best(entries.filter(({ name }) => name === member.name)) ??
-    best(entries.filter(hasEndpoint)) ??
-    (member.unmanaged && entries.find(hasId))
-  )
+  const entry = entries.find(({ id }) => id === member.id)
+  if (!entry || isAt(member, entry)) return
+  // A member that moves has its old address in its settings.
+  const configured = member.settings?.['initial-advertise-peer-urls']?.split(',')
+  if (entry.peerUrls.some(url => configured?.includes(url))) return
+  const isOfAnother =
+    member.cluster.members.some(other => isAt(other, entry)) || entries.some(own => isAt(member, own))
+  return isOfAnother ? entry : undefined
 }
 
+/** What ties a host to an entry, strongest first. A member can publish any name, so a name only finds the entry of a lost machine. */
+const TIES: ((member: Member, entry: ListedMember, entries: ListedMember[]) => boolean)[] = [
+  (member, entry, entries) => member.id === entry.id && !copiedEntry(member, entries),
+  (member, entry) => isAt(member, entry) && member.name === entry.name,
+  isAt,
+  (member, entry) => member.name === entry.name,
+]
+
+/** A member's entry, by default in the largest cluster. No two hosts of the inventory have the same entry. */
+export const listEntry = (member: Member, entries = entriesOf(member.cluster)): ListedMember | undefined => {
+  const { members } = member.cluster
+  const hosts = members.includes(member) ? members : [member, ...members]
+  const found = new Map<Member, ListedMember>()
+  for (const isTied of TIES)
+    for (const host of hosts.filter(one => !found.has(one))) {
+      const entry = entries.find(one => ![...found.values()].includes(one) && isTied(host, one, entries))
+      if (entry) found.set(host, entry)
+    }
+  return found.get(member)
+}
+
+/** The host of the inventory that has this entry. */
+export const hostOf = (
+  state: ClusterState,
+  entry: ListedMember,
+  entries = entriesOf(state),
+): Member | undefined => state.members.find(member => listEntry(member, entries) === entry)
+
 /** Members of the cluster that the inventory does not list. */
-export const unlistedMembers = ({ lists, members }: ClusterState): ListedMember[] =>
-  (lists[0]?.members ?? []).filter(entry => !members.some(member => listEntry(member) === entry))
+export const unlistedMembers = (state: ClusterState): ListedMember[] =>
+  entriesOf(state).filter(entry => !hostOf(state, entry))
+
+/** A host with a copy of this member's data has published its own name and client URLs. They stay until this member restarts. */
+export const hasNameOfCopy = (member: Member, entry = listEntry(member)): boolean =>
+  (member.settings?.name ?? member.name) === member.name &&
+  entry?.name !== member.name &&
+  member.cluster.members.some(({ name }) => name === entry?.name)
+
+const configuredClientUrls = ({ settings }: Member): string[] =>
+  validUrls(settings?.['advertise-client-urls']?.split(','))
+
+/** The entries of the other members, without what a copy has published in them. */
+export const otherEntries = (member: Member): ListedMember[] =>
+  entriesOf(member.cluster)
+    .filter(entry => entry !== listEntry(member))
+    .map(entry => {
+      const host = hostOf(member.cluster, entry)
+      if (!host || !hasNameOfCopy(host)) return entry
+      return { ...entry, name: host.name, clientUrls: configuredClientUrls(host) }
+    })
 
 /** The host name or address in a URL, without brackets. */
 export const hostIn = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
@@ -81,8 +131,6 @@ export const hasNewPeerAddress = (member: Member): boolean => {
 /** The client URLs of the other members. Only the member list has those of a move, and there is no list without quorum. */
 export const otherClientUrls = (member: Member): string[] => {
   const { lists, members } = member.cluster
-  const listed = lists[0]?.members.filter(entry => entry !== listEntry(member))
-  if (listed) return listed.flatMap(({ clientUrls }) => clientUrls)
-  const others = members.filter(({ name }) => name !== member.name)
-  return others.flatMap(({ settings }) => validUrls(settings?.['advertise-client-urls']?.split(',')))
+  if (lists.length) return otherEntries(member).flatMap(({ clientUrls }) => clientUrls)
+  return members.filter(({ name }) => name !== member.name).flatMap(configuredClientUrls)
 }

@@ -47,6 +47,11 @@ member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader. Pr
   case $page in *'isLeader 1'*) "$@" || : ;; esac
 }
 
+log_header() { # WAL_DIRECTORY: prints the first bytes of the write-ahead log, in hex
+  set -- "$1"/*.wal
+  [ -f "$1" ] && timeout 2 od -An -v -tx1 -w80 -N80 "$1"
+}
+
 # `alarm list` changes no key, but goes through the raft log like a write. So it finds a hung disk even on an idle cluster.
 # Prints the alarms; or `stalled` if the member does not commit; or `unknown` if etcdctl cannot ask the member.
 probe_commit() { # CLIENT_PORT METRICS_PORT ETCDCTL...

@@ -4,7 +4,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
 import { type Flags, quotaLimit } from '../config/etcd-yaml.ts'
 import { flagsIn } from '../config/styles.ts'
-import { settingsFiles } from '../inventory/paths.ts'
+import { settingsFiles, walFilesDirectory } from '../inventory/paths.ts'
 import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */
@@ -110,4 +110,16 @@ export const statusFromEtcdctl = async (
     links: list.members.map(({ id }) => id),
     list,
   })
+}
+
+/** The second record of each log file: type 1, a checksum, and `Metadata` with the member ID as a protobuf varint. */
+const METADATA = /08 01 10 (?:[89a-f]. )*[0-7]. 1a .. 08 ((?:[89a-f][\da-f] ){0,9}[0-7][\da-f]) 10 /
+
+/** The member ID in the write-ahead log, in hex. It needs no running etcd. Undefined if the log is damaged. */
+export const idInLog = async (host: Host): Promise<string | undefined> => {
+  const header = await host.output(sh`log_header ${walFilesDirectory(host.cluster, host)}`)
+  return METADATA.exec(header ?? '')?.[1]
+    ?.split(' ')
+    .reduceRight((id, byte) => (id << 7n) | (BigInt(`0x${byte}`) & 0x7fn), 0n)
+    .toString(16)
 }

@@ -11,7 +11,7 @@ import type { EtcdStyle } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
 import { type MemberList, readMemberList } from './etcdctl-json.ts'
 import { groupByCluster } from './groups.ts'
-import { type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
+import { idInLog, type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
 import { type UnmanagedProcess, unmanagedEtcdctl, unmanagedProcess } from './unmanaged-process.ts'
 
 /** What is on a member's host. On an unreachable host everything is false or empty, so check `unreachable` first. */
@@ -44,6 +44,8 @@ type Facts = {
   settings?: Flags
   style?: EtcdStyle
   tlsPhase?: TlsPhase
+  /** The member ID that etcd runs with, or would start with, in hex. */
+  id?: string
   /** Undefined if etcd is down, has no leader, or cannot be read. */
   status?: MemberStatus
   /** etcd answers, but its status is invalid. So the member is neither down nor healthy. */
@@ -116,6 +118,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
   const { ActiveState = 'inactive', SubState } = facts.service
   return {
     ...facts,
+    id: reading.status?.id ?? (wal && (await idInLog(host))),
     status: reading.status,
     wrongAnswer: reading.wrongAnswer,
     isActive: ActiveState === 'active',

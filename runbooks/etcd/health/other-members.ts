@@ -6,7 +6,9 @@ import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import type { ListedMember, MemberList } from '../cluster/etcdctl-json.ts'
 import { isIn } from '../cluster/identity.ts'
 import {
+  hasNameOfCopy,
   hasNewPeerAddress,
+  hostOf,
   isConnected,
   listEntry,
   probeTarget,
@@ -23,14 +25,17 @@ const lacking = (description: string, count: number) =>
   `The cluster has ${count > 1 ? 'the members' : 'a member'} ${description} that the inventory does not list`
 
 /** The started members that the inventory lacks. A split cluster has several lists. */
-const missingEntries = ({ members, lists }: ClusterState): ListedMember[] => {
+const missingEntries = (state: ClusterState): ListedMember[] => {
+  const { members, lists } = state
   // With DNS discovery, an entry has a number as its name until the member starts.
   const isNew = members.some(member => member.isBootstrapping)
   return lists
     .flatMap(({ members: entries }) =>
-      entries.filter(
-        entry => !members.some(one => one.name === entry.name && listEntry(one, entries) === entry),
-      ),
+      entries.filter(entry => {
+        const host = hostOf(state, entry, entries)
+        // The inventory may have given the machine of a member to a new member.
+        return !host || (host.name !== entry.name && !hasNameOfCopy(host, entry))
+      }),
     )
     .filter(({ name, clientUrls }) => name && (!isNew || clientUrls.length))
     .filter(({ id }, at, all) => at === all.findIndex(entry => entry.id === id))

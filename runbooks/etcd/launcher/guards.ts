@@ -1,6 +1,7 @@
 import type { Problem, Problems } from '../../../lib/errors/problem.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { copiedData } from '../cluster/copied-data.ts'
 import { plantedFiles, unsafeDirectories } from '../cluster/directories.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { renamedCluster, severalClusters } from '../cluster/identity.ts'
@@ -79,8 +80,13 @@ export const GUARDS = {
     check: inspected(renamedCluster),
   },
   'split-cluster': {
-    refuses: 'The members belong to different clusters, or a majority has lost its peer addresses.',
-    check: inspected(severalClusters),
+    refuses:
+      'The members belong to different clusters, a member has the data of another member, or a majority has lost its peer addresses.',
+    check: inspected((state, run) => [
+      severalClusters(state),
+      // With --limit, the original can start while its copy stays down.
+      copiedData(state.members.filter(one => one.hasProcess || chosenMembers(state, run).includes(one))),
+    ]),
   },
   'other-members': {
     refuses: 'The cluster has other members than the inventory.',

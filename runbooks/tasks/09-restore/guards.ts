@@ -1,3 +1,4 @@
+import { clustersOf } from '../../etcd/cluster/identity.ts'
 import { listsEveryMember } from '../../etcd/health/other-members.ts'
 import { type Exception, ONLY_READS } from '../../etcd/launcher/exceptions.ts'
 import type { Own } from './options.ts'
@@ -11,7 +12,7 @@ export const SKIPPED_GUARDS: Exception<Own>[] = [
     when: {
       text: 'in a split cluster or an unfinished restore, if the inventory lists every member',
       holds: state =>
-        (state.lists.length > 1 || state.members.some(member => member.operationMarker)) &&
+        (clustersOf(state).length > 1 || state.members.some(member => member.operationMarker)) &&
         listsEveryMember(state),
     },
     reason: '11-members cannot add the other listed machines in these states.',

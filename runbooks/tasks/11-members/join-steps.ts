@@ -9,11 +9,13 @@ import { REPLACING } from '../../etcd/cluster/unfinished-operation.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { undrain } from '../../etcd/network/drain.ts'
+import { removeEntry } from '../../etcd/service/remove-entry.ts'
 import { disableMember, enableMember, renameData, stopMember } from '../../etcd/service/replace-data.ts'
 import { untilHealthy, untilReady } from '../../etcd/service/restart.ts'
 import {
   cannotJoin,
   confirmJoins,
+  joiningMembers,
   joiningSettings,
   joiningUrl,
   joinProgress,
@@ -98,8 +100,8 @@ async function addLearner({ cluster, members, change }: Run, host: Host, peer: H
   }
 
   const add = async () => {
-    for (const { id } of await replacedEntries(host, members))
-      await peer.change(onFailure)`retry_unless 'member not found' ${etcdctl} member remove ${id}`
+    for (const entry of await replacedEntries(host, members))
+      await removeEntry(peer, entry, { planned: await joiningMembers(members), onFailure })
     await peer.change(onFailure)`
       retry_unless 'Peer URLs already exists' ${etcdctl} member add ${name} --peer-urls=${url} --learner
       until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url} ${cluster.oldClusterUrl ? etcdctl : []}`

@@ -8,8 +8,9 @@ import { names } from '../../../lib/util/text.ts'
 import { etcdUnit } from '../../02-unit.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { isRevoked } from '../../etcd/cluster/former-members.ts'
+import { isOutsider } from '../../etcd/cluster/identity.ts'
 import { markerOf } from '../../etcd/cluster/marker.ts'
-import { hasNewPeerAddress, isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
+import { hasNewPeerAddress, isConnected, listEntry, otherEntries } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, inspectMembers, type Member, serving, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
 import { dataFault } from '../../etcd/health/data.ts'
@@ -27,7 +28,9 @@ import { settingsFiles } from '../../etcd/service/settings.ts'
 
 /** The other members that serve. They run the etcdctl commands of a join. In 16-move, the member asks the old cluster itself. */
 export const servingPeers = (member: Member): Member[] =>
-  member.cluster.oldClusterUrl ? [member] : serving(member.cluster).filter(other => other !== member)
+  member.cluster.oldClusterUrl
+    ? [member]
+    : serving(member.cluster).filter(other => other !== member && !isOutsider(other))
 
 /** Why a member must join, as words that follow its name. Undefined if it has joined, or if no other member serves. */
 export const reasonToJoin = async (member: Member): Promise<string | undefined> => {
@@ -183,8 +186,7 @@ const postponedVersion = async (member: Member): Promise<Resource[]> => {
 /** The settings for the first start. `initial-cluster` must match etcd's member list, not the inventory. */
 export const joiningSettings = async (host: Host): Promise<Resource[]> => {
   const member = await inspectMember(host)
-  const others = (member.cluster.lists[0]?.members ?? []).filter(entry => entry !== listEntry(member))
-  const peers = others.flatMap(({ name, peerUrls }) => peerUrls.map(url => `${name}=${url}`))
+  const peers = otherEntries(member).flatMap(({ name, peerUrls }) => peerUrls.map(url => `${name}=${url}`))
   const settings = settingsFiles(member, tlsPhaseFor(member), {
     'initial-cluster': [...peers, `${member.name}=${joiningUrl(member)}`].join(),
     'initial-cluster-state': 'existing',
@@ -195,11 +197,11 @@ export const joiningSettings = async (host: Host): Promise<Resource[]> => {
 /** The member's ID, and the client URLs of all voting members, with commas. Check `notInCluster` first. */
 export const promotionOf = async (host: Host): Promise<{ id: string; voters: string }> => {
   const member = await inspectMember(host)
-  const voters = member.cluster.lists[0]!.members.filter(({ isLearner }) => !isLearner)
+  const voters = otherEntries(member).filter(({ isLearner }) => !isLearner)
   return { id: listEntry(member)!.id, voters: voters.flatMap(({ clientUrls }) => clientUrls).join() }
 }
 
-/** The etcd on this host is not the member that the cluster lists under its name. */
+/** The etcd on this host is not the member that the cluster lists at its address. */
 export const notInCluster = async (host: Host): Promise<Problem | undefined> => {
   const member = await inspectMember(host)
   if (member.status && member.status.id === listEntry(member)?.id) return

@@ -15,6 +15,7 @@ import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { isRevoked } from '../../etcd/cluster/former-members.ts'
 import { differentHistories, notCompared } from '../../etcd/cluster/histories.ts'
+import { isOutsider } from '../../etcd/cluster/identity.ts'
 import {
   hasNewPeerAddress,
   isConnected,
@@ -43,7 +44,7 @@ const DISK_GUARDS = ['unmounted-data', 'unmounted-disk', 'unsafe-directory'] as 
 /** The guards that --replace leaves out. `checkReplacement` has the parts that still apply. */
 export const REPLACE_EXCEPTIONS: Exception<'replace'>[] = [
   {
-    guards: ['planted-file', 'unfinished-run', 'former-member', 'refused-etcdctl'],
+    guards: ['planted-file', 'unfinished-run', 'former-member', 'split-cluster', 'refused-etcdctl'],
     options: ['replace'],
     reason: 'It repairs that on the replaced member, and restarts no other member.',
   },
@@ -102,6 +103,12 @@ export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined>
   const others = except(state.members, hosts)
   const refuse = (why: string, details: Problem['details']) =>
     refused(`Not replacing ${names(hosts)}: ${why}`, details)
+
+  const outsiders = others.filter(isOutsider)
+  if (outsiders.length)
+    return refuse(`the data of ${names(outsiders)} is from another member, or from another cluster`, {
+      next: STATUS,
+    })
 
   const found = await readQuorum(state)
   const healthy = found.healthy.filter(member => member.hasData && others.includes(member))
@@ -166,6 +173,7 @@ async function otherMachine(member: Member): Promise<Problem | undefined> {
 
 /** New data does not repair the network. */
 async function cutOff(member: Member): Promise<Problem | undefined> {
+  if (isOutsider(member)) return
   const cut = cutOffFrom(member.name, await readQuorum(member.cluster))
   if (servingPeers(member).some(({ name }) => !cut.includes(name))) return
   return refused(`Not replacing ${member.name}: it cannot connect to the other members`, { next: STATUS })

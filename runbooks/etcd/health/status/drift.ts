@@ -1,7 +1,8 @@
 import { type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
+import { copiedData } from '../../cluster/copied-data.ts'
 import { clustersOf, renamedCluster } from '../../cluster/identity.ts'
-import { UPDATE_INVENTORY } from '../../cluster/member-list.ts'
+import { hasNameOfCopy, listEntry, UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
 import { serving } from '../../cluster/state.ts'
 import { unfinishedUpgrade } from '../../cluster/versions.ts'
@@ -25,6 +26,7 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
   yield* found(warn, 'new-port', pendingPort(serving(state)))
   // In a split cluster, each member list lacks members.
   if (clustersOf(state).length < 2) {
+    yield* found(fail, 'copied-data', copiedData(state.members))
     const isUrgent = otherMembers?.level === 'fail' || !serving(state).length
     yield* found(isUrgent ? fail : warn, 'unknown-member', otherMembers)
   }
@@ -45,9 +47,17 @@ export function* membership({ state, move, otherMembers }: ClusterReading): Find
       ])
 
   if (otherMembers?.kind === 'missing-member') return
-  for (const { name } of state.members) {
-    // An entry has no name before its first start, so it may be this member.
-    if (entries.some(entry => !entry.name || entry.name === name)) continue
+  for (const member of state.members) {
+    const { name } = member
+    const entry = listEntry(member)
+    if (hasNameOfCopy(member) && member.status && !copiedData(state.members))
+      yield warn(
+        'copied-name',
+        `The member list has the name and the client URL of ${entry!.name} for ${name}. Clients that read this list do not find ${name}`,
+        ['a restart corrects that:', runbookCommand('04-cluster', '--restart', '--limit', name)],
+      )
+    // An entry that never started may be this member, with a wrong address.
+    if (entry || entries.some(one => !one.name)) continue
     const message = `${name} is in the inventory, but is not a member of the cluster`
     const next = [
       UPDATE_INVENTORY,

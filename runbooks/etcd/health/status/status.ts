@@ -1,5 +1,6 @@
 import { adviceLines, runbookCommand } from '../../../../lib/errors/advice.ts'
 import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
+import { sharingAnId } from '../../cluster/copied-data.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 import { type Findings, fail, onEach, unreachableHost, warn } from '../finding.ts'
 import { isServing, memberFindings } from '../members.ts'
@@ -38,6 +39,8 @@ import type { Finding, Status } from './table.ts'
 
 /** These runbooks need quorum. For an urgent finding, 11 and 12 can be the way to regain it. */
 const NEEDS_QUORUM = { fail: /^(10|13|14)-/, warn: /^(06|1[0-4])-/ }
+
+const EFFECTS_OF_COPY = /^(member-down|member-unasked|no-leader|stalled|unhealthy|peer-disconnected)$/
 
 /** Replaces advice that cannot work while no member serves. */
 const postponed = (finding: Finding): Finding =>
@@ -80,6 +83,10 @@ const findingsIn = (cluster: Reading): Finding[] => {
   const first = [...wrongInventory(cluster)]
   const isRepeated = ({ message }: Finding) =>
     [...first, ...cluster.machines].some(finding => finding.message === message)
+  const sharing = first.some(({ kind }) => kind === 'copied-data') ? sharingAnId(state.members) : []
+  const isEffectOfCopy = ({ kind, host }: Finding) =>
+    EFFECTS_OF_COPY.test(kind) &&
+    sharing.some(({ name }) => name === (host ?? name) || kind === 'peer-disconnected')
   // An edit of the inventory needs no quorum.
   const keepsAdvice = (finding: Finding) =>
     members.some(isServing) || (finding.level === 'fail' && first.includes(finding))
@@ -119,7 +126,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...missingBackup(cluster),
     ...missingCopy(cluster),
   ]
-    .filter(finding => isVerified(finding, cluster))
+    .filter(finding => isVerified(finding, cluster) && !isEffectOfCopy(finding))
     .map(finding => (keepsAdvice(finding) ? finding : postponed(finding)))
   const urgent = all.filter(({ level }) => level === 'fail')
   return [...withDataChoice(urgent, cluster), ...all.filter(({ level }) => level === 'warn')]

@@ -5,6 +5,7 @@ import type { Problem } from '../../../../lib/errors/problem.ts'
 import settings from '../../../../runbooks/04-cluster.ts'
 import members from '../../../../runbooks/11-members.ts'
 import { configFile, pair, peerCaFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { patroniAnswer } from '../../etcd/clients/patroni-keys.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { started, withConfig } from '../../simulation/started.ts'
@@ -175,6 +176,27 @@ test('--replace changes nothing if a peer fails while the question is open', asy
   w.onAsked(() => stop(w, 'etcd3'))
   await assert.rejects(replace(w), { exit: 5 })
   assert.deepEqual(w.log, [])
+})
+
+test('--replace does not stop the member if a peer fails after the marker file is written', async t => {
+  const w = restorable()
+  skipWaits(t)
+  w.onConfirm('Stop etcd on etcd2', () => stop(w, 'etcd3'))
+  await assert.rejects(w.join(w.cluster, [...REPLACE, '--confirm']), { exit: 5, message: /majority/ })
+  assert.ok(filesOf(w).has(`${DATA}.restoring`))
+  assert.ok(w.machines.get('etcd2')!.runs)
+})
+
+test('--replace refuses to stop a member if Patroni could demote PostgreSQL', async () => {
+  const keys = {
+    '/service/main/initialize': '1',
+    '/service/main/config': { retry_timeout: 5 },
+    '/service/main/members/a': { version: '3.0.2', api_url: 'http://10.0.9.1:8008' },
+  }
+  const w = restorable(3, undefined, {
+    output: (_, script) => (script.startsWith('patroni_') ? patroniAnswer(keys, script) : undefined),
+  })
+  assert.match(await refusal(w, members, REPLACE), /Patroni/)
 })
 
 test('--replace repairs two of five members, and works next to an empty member', async () => {

@@ -30,7 +30,7 @@ export const PASS_GUARD: Record<GuardName, string[]> = {
     'all --new-cluster',
   ],
   'other-cluster': [],
-  'split-cluster': ['09-restore'],
+  'split-cluster': ['09-restore', '11-members --replace'],
   'other-members': [
     '11-members --replace',
     '09-restore --keys',

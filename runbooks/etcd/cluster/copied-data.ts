@@ -1,0 +1,50 @@
+import { listOption, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
+import { listed, names } from '../../../lib/util/text.ts'
+import { UNIT } from '../inventory/paths.ts'
+import { copiedEntry, hostOf } from './member-list.ts'
+import { type Member, quorum, serving } from './state.ts'
+
+// A host that has a copy of another member's data runs with that member's ID.
+// The peers then send each message to only one of the two hosts.
+
+const originalOf = (copy: Member): Member | undefined => hostOf(copy.cluster, copiedEntry(copy)!)
+
+/** The hosts with copied data, and their originals. While both run, each seems to have many other faults. */
+export const sharingAnId = (members: Member[]): Member[] =>
+  members
+    .filter(member => copiedEntry(member))
+    .flatMap(copy => [copy, (copy.hasProcess && originalOf(copy)) || []].flat())
+
+/** Some of these members have the data of another member. The advice stops them first, so that the original can vote again. */
+export const copiedData = (members: Member[]): Problem | undefined => {
+  const copies = members.filter(member => copiedEntry(member))
+  if (!copies[0]) return
+  const { cluster } = copies[0]
+  const running = copies.filter(copy => copy.hasProcess || copy.service.ActiveState === 'activating')
+  const others = cluster.members.filter(member => !copies.includes(member))
+  const stopped = others.filter(member => member.hasData && !member.hasProcess)
+  const isMajority = (voters: Member[]) =>
+    voters.filter(one => one.hasData && others.includes(one)).length >= quorum(cluster.members.length)
+  const facts = copies.map(
+    copy => `${copy.name} has a copy of the data of ${originalOf(copy)?.name ?? 'another member'}`,
+  )
+  return refused(`${listed(facts)}. Two hosts cannot use the same member ID`, {
+    kind: 'copied-data',
+    next: [
+      running.length > 0 &&
+        `stop ${names(running)}${isMajority(serving(cluster)) ? '' : '. Writes pause until a majority serves again'}:`,
+      running.map(copy => onHost(copy, `systemctl stop ${UNIT}`)),
+      isMajority(others)
+        ? [
+            stopped.length > 0 && [
+              `start ${names(stopped)}:`,
+              runbookCommand('04-cluster', listOption('--limit', stopped)),
+            ],
+            `replace ${names(copies)}. This renames the copied data:`,
+            runbookCommand('11-members', listOption('--replace', copies)),
+          ]
+        : ['then see how to regain quorum:', runbookCommand('status')],
+    ],
+  })
+}
