@@ -11,6 +11,7 @@ import type { EtcdStyle } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
 import { type MemberList, readMemberList } from './etcdctl-json.ts'
 import { groupByCluster } from './groups.ts'
+import { type MarkerFile, readMarker } from './marker.ts'
 import { idInLog, type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
 import { type UnmanagedProcess, unmanagedEtcdctl, unmanagedProcess } from './unmanaged-process.ts'
 
@@ -33,9 +34,9 @@ type Facts = {
   hasWal: boolean
   /** The cluster has not formed yet, so its data has no value. */
   isBootstrapping: boolean
-  /** The texts of the marker files next to the data directory. */
+  /** The marker files next to the data directory. */
   bootstrapMarker?: string
-  operationMarker?: string
+  operationMarker?: MarkerFile
   /** When 11-members or 16-move --back took this machine out of the cluster: `2026-11-21 10:00`, in UTC. */
   leftAt?: string
   /** The texts of the configuration file, the environment file and the unit, by path. */
@@ -106,7 +107,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
     data: host.file(`${paths.dataDirectory(cluster, host)}/member`),
     wal: host.file(paths.walFilesDirectory(cluster, host)),
     bootstrapMarker: host.text(paths.bootstrapMarker(cluster, host)),
-    operationMarker: host.text(paths.operationMarker(cluster, host)),
+    operationMarker: readMarker(host),
     leftAt: host.text(paths.leftMarker).then(text => timeOfLeaving(text, host)),
     texts: Promise.all(paths.settingsFiles.map(host.text)),
     reading: unmanaged ? statusFromEtcdctl(host, etcdctl, unmanaged.settings) : statusFromMetrics(host),

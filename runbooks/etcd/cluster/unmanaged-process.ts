@@ -61,7 +61,7 @@ const readConfigFile = async (host: Host, path: string): Promise<Flags> => {
 const PATH_SETTING = /^(wal-dir|(peer-)?(cert|key|trusted-ca)-file)$/
 
 /** For a path that the host has chosen. @throws Problem exit 5 unless it is absolute, and needs no quotes */
-export const requirePath = ({ name }: Host, path: string): string => {
+const requirePath = ({ name }: Host, path: string): string => {
   if (isPath(path)) return path
   throw refused(`etcd on ${name} uses the path ${asWord(path)}, which an adoption does not accept`, {
     because: 'a path may have only letters, digits and . _ @ % + = : , -',

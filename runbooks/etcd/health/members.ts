@@ -2,6 +2,7 @@ import { type Advice, adviceLines, listOption, runbookCommand, warning } from '.
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
+import { leftOutBy, markerOf } from '../cluster/marker.ts'
 import { hasNewPeerAddress, listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { adoptionAdvice } from '../cluster/other-etcd.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
@@ -30,9 +31,7 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
     isVoting && isStalled ? 0 : role === 'down' ? 1 : 2
   const causesFirst = members.toSorted((a, b) => rank(a) - rank(b))
   // An unfinished run needs every member that it has not left out.
-  const leftOut = state.members.flatMap(
-    member => /--without (\S+)/.exec(unfinishedRunbook(member)?.args.join(' ') ?? '')?.[1]?.split(',') ?? [],
-  )
+  const leftOut = state.members.map(markerOf).flatMap(leftOutBy)
   const unreachable = onEach(state.members, member => unreachableMember(member, diagnosis))
   return [
     ...unreachable.filter(({ host }) => !leftOut.includes(host!)),

@@ -278,7 +278,7 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
     'etcd1 output describe_process': '',
     'etcd1 output member_status': '',
     'etcd1 text /var/lib/etcd/etcd1.etcd.restoring':
-      '{"again":"17-adopt.ts"}\n/var/lib/etcd/default/member\n/var/lib/etcd/etcd1.etcd/member',
+      '{"format":1,"again":"17-adopt.ts","stage":"stopping","timestamp":"20261121T100000Z","moves":["/var/lib/etcd/default/member","/var/lib/etcd/etcd1.etcd/member"]}',
   }),
   '17-adopt of members that it refuses': adopting(
     withVariables(KUBESPRAY, { CONFIG_FILE: '/etc/etcd.yml' }),
