@@ -241,3 +241,16 @@ replace() {
   runbook 12-rotate-certificates --yes
   is_healthy
 }
+
+@test "a member that runs with a copy of another member's data is replaced, and the original stays" {
+  local id
+  id=$(member_id "$PEER")
+  damage 'systemctl stop etcd; rm -r member'
+  on "$PEER" systemctl stop etcd
+  on "$PEER" tar -C "/var/lib/etcd/$PEER.etcd" -czS member | on "$VICTIM" tar -C "/var/lib/etcd/$VICTIM.etcd" -xz
+  on "$VICTIM" systemctl start etcd
+  run -5 runbook 11-members --yes --confirm-cluster "$LAB"
+  [[ $output == *"$VICTIM has a copy of the data of $PEER"* ]]
+  follow_status
+  [ "$(member_id "$PEER")" = "$id" ]
+}

@@ -15,7 +15,7 @@ import { isDiscoveryToken, withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { groupByCluster } from './groups.ts'
 import { copiedEntry, hasNewPeerAddress, hostIn } from './member-list.ts'
-import { type ClusterState, hasManagedSettings, type Member, quorum } from './state.ts'
+import { type ClusterState, hasManagedSettings, inspect, type Member, quorum } from './state.ts'
 
 // Checks that the cluster on the hosts is the cluster in the inventory.
 
@@ -108,6 +108,16 @@ export const isIn = (list: MemberList, { status }: Member): boolean =>
 /** The members that have a leader, by cluster. The largest cluster comes first. More than one cluster is a split. */
 export const clustersOf = ({ members }: ClusterState): Member[][] => groupByCluster(members)
 
+/** The number of clusters, also of an unmanaged etcd. Such an etcd has no metrics port, so this reads it as 17-adopt does. */
+export const countClusters = async (state: ClusterState): Promise<number> => {
+  if (state.members.every(member => member.hasManagedUnit || !member.isActive))
+    return clustersOf(state).length
+  const cluster = { ...state, adopting: true }
+  const members = state.members.map(member => ({ ...member, cluster }))
+  // The unmanaged etcd has its own finding, also if its settings cannot be read.
+  return clustersOf(await inspect({ ...cluster, members }).catch(() => state)).length
+}
+
 /** The host serves another cluster than the largest, or has the ID of another member. */
 export const isOutsider = (member: Member): boolean =>
   copiedEntry(member) !== undefined || clustersOf(member.cluster).slice(1).flat().includes(member)
@@ -118,7 +128,7 @@ export const severalClusters = async (state: ClusterState): Promise<Problem | un
   if (clusters.length < 2) return lostPeerAddresses(state)
   return refused('The members belong to different clusters', {
     output: clusters.map((members, at) => `cluster ${at + 1}: ${names(members)}`).join('\n'),
-    next: 'find the right cluster with etcdctl member list. Save the other cluster with etcdctl snapshot save. Only then rename its data directories',
+    next: ['each may have keys that the others lack. To see your choices:', runbookCommand('status')],
   })
 }
 

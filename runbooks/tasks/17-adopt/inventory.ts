@@ -7,6 +7,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf, listed, names, wrap } from '../../../lib/util/text.ts'
+import { groupByCluster } from '../../etcd/cluster/groups.ts'
 import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { clientPairPaths, listenUrl } from '../../etcd/cluster/unmanaged-process.ts'
@@ -61,7 +62,9 @@ export async function connectToPeers({ members: [first], options, agree, connect
 /** A peer proves with its own member list that it belongs to the cluster of `first`. */
 export const hasOtherMembers = (peer: Member, first: Member) => {
   const [own, named] = [peer, first].map(({ status }) => status?.list)
-  const isSame = own?.id === named?.id && isDeepStrictEqual(new Set(own?.members), new Set(named?.members))
+  const isSame =
+    groupByCluster([...new Set([first, peer])]).length === 1 &&
+    isDeepStrictEqual(new Set(own?.members), new Set(named?.members))
   return (
     own &&
     !isSame &&

@@ -82,7 +82,11 @@ const warningsFor = async (member: Member, identity: Identity): Promise<string[]
     processes: otherProcesses(member),
     directives: droppedDirectives(member),
   })
+  const configured = new Set(unmanaged.settings['initial-cluster']?.match(/[^,=]+(?==)/g)).size
   return [
+    member.status?.list?.members.length === 1 &&
+      configured > 1 &&
+      `it is the only member, but its initial-cluster names ${configured}. The other machines may run separate clusters, with other keys.`,
     oldName !== name && `the member ${asWord(oldName)} will be renamed to ${name}`,
     ...changesForClients(identity, unmanaged, member.cluster),
     logFiles.length > 0 && `etcd will log to the journal instead of ${listed(logFiles.map(asWord))}`,

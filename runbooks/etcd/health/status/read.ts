@@ -15,6 +15,7 @@ import { plantedFiles, unsafeBackupDirectory, unsafeDirectories } from '../../cl
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { formerMembers } from '../../cluster/former-members.ts'
 import { differentHistories } from '../../cluster/histories.ts'
+import { countClusters } from '../../cluster/identity.ts'
 import { unmanagedEtcd } from '../../cluster/other-etcd.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
@@ -127,6 +128,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     machines: machineFindings(state),
     move: unfinishedMove(state),
     formerMembers: formerMembers(state),
+    clusterCount: countClusters(state),
     otherEtcd: unmanagedEtcd(state.members),
     otherMembers: differentMembers(state),
     otherMinor: firstFailure(newerData(state), pendingUpgrade(state)),

@@ -1,5 +1,4 @@
 import { count, listed, names } from '../../../../lib/util/text.ts'
-import { clustersOf } from '../../cluster/identity.ts'
 import { unlistedMembers } from '../../cluster/member-list.ts'
 import { failureTolerance } from '../../cluster/quorum.ts'
 import { type ClusterState, quorum } from '../../cluster/state.ts'
@@ -13,7 +12,7 @@ const isConnected = ({ members }: ClusterState, id = ''): boolean =>
 const availability = (cluster: ClusterReading): string => {
   const { state, members, alarms, servingWithoutSsh } = cluster
   if (!members.length) return 'No member is reachable from here, so the state of the cluster is unknown'
-  const size = clustersOf(state).length
+  const size = cluster.clusterCount
   if (size > 1) return `The members form ${size} different clusters, so clients may see different keys`
   const { voters } = cluster.quorum
   const unlisted = unlistedMembers(state).filter(
