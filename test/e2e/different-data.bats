@@ -75,3 +75,16 @@ find_difference() {
   choose '--keep etcd3'
   [ "$(count early) $(count late)" = '5 0' ]
 }
+
+@test "after a restore by hand with etcd's defaults, equal IDs do not hide the three clusters" {
+  stop
+  for member in etcd1 etcd2 etcd3; do
+    in_data $member '/opt/etcd/bin/etcdutl snapshot restore member/snap/db --skip-hash-check --data-dir new
+      rm -r member; mv new/member .; rmdir new; chown -R etcd: member; systemctl start etcd'
+  done
+  run -5 runbook all --dry-run
+  run -1 runbook status
+  [[ $output == *'3 different clusters'* ]]
+  choose '--keep etcd3'
+  [ "$(count early) $(count late)" = '5 0' ]
+}

@@ -3,18 +3,23 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { UNIT } from '../inventory/paths.ts'
 import { copiedEntry, hostOf } from './member-list.ts'
-import { type Member, quorum, serving } from './state.ts'
+import { type ClusterState, type Member, quorum, serving } from './state.ts'
 
 // A host that has a copy of another member's data runs with that member's ID.
 // The peers then send each message to only one of the two hosts.
 
 const originalOf = (copy: Member): Member | undefined => hostOf(copy.cluster, copiedEntry(copy)!)
 
+const withSameId = (members: Member[]): Member[] =>
+  members.filter(one => one.id && members.some(other => other !== one && other.id === one.id))
+
 /** The hosts with copied data, and their originals. While both run, each seems to have many other faults. */
-export const sharingAnId = (members: Member[]): Member[] =>
-  members
-    .filter(member => copiedEntry(member))
-    .flatMap(copy => [copy, (copy.hasProcess && originalOf(copy)) || []].flat())
+export const sharingAnId = ({ members, lists }: ClusterState): Member[] =>
+  lists.length === 0
+    ? withSameId(members)
+    : members
+        .filter(member => copiedEntry(member))
+        .flatMap(copy => [copy, (copy.hasProcess && originalOf(copy)) || []].flat())
 
 /** Some of these members have the data of another member. The advice stops them first, so that the original can vote again. */
 export const copiedData = (members: Member[]): Problem | undefined => {
@@ -45,6 +50,23 @@ export const copiedData = (members: Member[]): Problem | undefined => {
             runbookCommand('11-members', listOption('--replace', copies)),
           ]
         : ['then see how to regain quorum:', runbookCommand('status')],
+    ],
+  })
+}
+
+/** So many hosts have the same ID that the different IDs are not a majority. Without a member list, the original is unknown. */
+export const tooFewIds = ({ members, lists }: ClusterState): Problem | undefined => {
+  if (lists.length || members.some(member => member.operationMarker)) return
+  if (new Set(members.map(({ id, name }) => id ?? name)).size >= quorum(members.length)) return
+  const without = listOption(
+    '--without',
+    members.filter(member => member.unreachable),
+  )
+  return refused(`${names(withSameId(members))} have the same member ID, so they cannot form one cluster`, {
+    kind: 'copied-data',
+    next: [
+      'build a new cluster from the newest data:',
+      runbookCommand('09-restore', '--from-survivor', without),
     ],
   })
 }

@@ -1,6 +1,6 @@
 import { type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
-import { copiedData } from '../../cluster/copied-data.ts'
+import { copiedData, tooFewIds } from '../../cluster/copied-data.ts'
 import { clustersOf, renamedCluster } from '../../cluster/identity.ts'
 import { hasNameOfCopy, listEntry, UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
@@ -26,7 +26,7 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
   yield* found(warn, 'new-port', pendingPort(serving(state)))
   // In a split cluster, each member list lacks members.
   if (clustersOf(state).length < 2) {
-    yield* found(fail, 'copied-data', copiedData(state.members))
+    yield* found(fail, 'copied-data', copiedData(state.members) ?? tooFewIds(state))
     const isUrgent = otherMembers?.level === 'fail' || !serving(state).length
     yield* found(isUrgent ? fail : warn, 'unknown-member', otherMembers)
   }

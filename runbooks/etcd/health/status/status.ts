@@ -83,7 +83,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
   const first = [...wrongInventory(cluster)]
   const isRepeated = ({ message }: Finding) =>
     [...first, ...cluster.machines].some(finding => finding.message === message)
-  const sharing = first.some(({ kind }) => kind === 'copied-data') ? sharingAnId(state.members) : []
+  const sharing = first.some(({ kind }) => kind === 'copied-data') ? sharingAnId(state) : []
   const isEffectOfCopy = ({ kind, host }: Finding) =>
     EFFECTS_OF_COPY.test(kind) &&
     sharing.some(({ name }) => name === (host ?? name) || kind === 'peer-disconnected')

@@ -3,7 +3,14 @@ import { test } from 'node:test'
 import members from '../../../../runbooks/11-members.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { removeEntry } from '../../../../runbooks/etcd/service/remove-entry.ts'
-import { clusterWith, DOWN, entry, type Hosts, statusWith } from '../../etcd/health/status/fixture.ts'
+import {
+  clusterWith,
+  DOWN,
+  entry,
+  type Hosts,
+  onAllMembers,
+  statusWith,
+} from '../../etcd/health/status/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { refusal } from '../guards/fixture.ts'
@@ -72,4 +79,13 @@ test('the name that a copy has left in the member list needs only a restart', as
     (await findings({ etcd1: { list } })).join('\n'),
     /^copied-name: .*\n.*--restart --limit etcd1$/,
   )
+})
+
+test('if all members have the data of one member, status advises a restore', async () => {
+  const each = {
+    status: { leaderId: '0' },
+    links: [],
+    outputs: { log_header: '08 01 10 05 1a 04 08 01 10 07' },
+  }
+  assert.match((await findings(onAllMembers(each))).join('\n'), /^copied-data: .*\n.*--from-survivor$/)
 })
