@@ -237,8 +237,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   await startNewCluster(run, notStarted, marker)
   await testNewCluster(run, members, marker)
   await enableMembers(run, unfinished)
-  if (!run.options.dryRun)
-    await run.report(restartPatroni(earlierUse, await patroniUse(run.cluster)), missingAuth(run.cluster))
+  if (!run.options.dryRun) await run.report(restartPatroni(members[0]!, earlierUse), missingAuth(run.cluster))
 }
 
 async function stopOldCluster(

@@ -105,7 +105,8 @@ export const readPatroni = async (member: Host, keys: string[]): Promise<Patroni
 export const listedNamespaces = ({ access = {} }: ClusterSpec) =>
   Object.values(access).flatMap(({ patroni }) => patroni ?? [])
 
-const keysInKnownNamespaces = async (member: Host) => {
+/** The output of `program_keys` for the inventory's namespaces and the default. */
+export const keysInKnownNamespaces = async (member: Host) => {
   const { etcdctl } = await inspectMember(member)
   const namespaces = [...new Set([DEFAULT_NAMESPACE, ...listedNamespaces(member.cluster)])]
   return linesOf(await member.output(sh`patroni_keys ${namespaces.join('\n')} ${etcdctl}`))

@@ -22,15 +22,13 @@ read_page() { # FILE OPTIONS START END ETCDCTL...
 }
 
 # Appends each key to the list of its state. Writes one file for each transaction, with lines of KEY, MOD_REVISION and VALUE.
-# Patroni elects a primary by some keys without a lease (patroni/dcs/__init__.py). Their values identify them in any namespace.
-compare_pages() { # PAGE_NUMBER MAX_OPERATIONS MAX_BYTES keep|overwrite
-  awk -v page="$1" -v max_operations="$2" -v max_bytes="$3" -v if_changed="$4" '
-    function is_patroni_state(json) {
-      if (key ~ /\/status"$/) return json ~ /\\"optime\\":/
-      if (key ~ /\/sync"$/) return json ~ /\\"sync_standby\\":/
-      if (key ~ /\/failover"$/) return json ~ /^"[{]\\"(leader|member)\\":/
-      if (key ~ /\/failsafe"$/) return json ~ /\/patroni\\"/
-      return key ~ /\/optime\/leader"$/
+compare_pages() { # PAGE_NUMBER MAX_OPERATIONS MAX_BYTES keep|overwrite ELECTION_PATTERNS
+  awk -v page="$1" -v max_operations="$2" -v max_bytes="$3" -v if_changed="$4" -v patterns="$5" '
+    BEGIN { for (at = split(patterns, words, " "); at > 0; at -= 2) pattern_of["/" words[at - 1] "\""] = words[at] }
+    function is_patroni_state(json,   suffix) {
+      for (suffix in pattern_of)
+        if (substr(key, length(key) - length(suffix) + 1) == suffix) return json ~ pattern_of[suffix]
+      return 0
     }
     function plan(revision,   size) {
       size = 2 * length(key) + length(value) + 64
@@ -77,10 +75,10 @@ saved_key() { # head|tail: the beginning of the first or last key of the page
 
 # The list "empty" gets the index of each range in which the source has no key.
 # Shown as: compare the keys of the source ($3) with the cluster, in $1
-compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BYTES keep|overwrite [START END PREFIX]...
+compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BYTES keep|overwrite ELECTION_PATTERNS [START END PREFIX]...
   cd "$1" || return
-  url=$2 source=$3 limit=$4 max_operations=$5 max_bytes=$6 if_changed=$7 pages=0
-  shift 7
+  url=$2 source=$3 limit=$4 max_operations=$5 max_bytes=$6 if_changed=$7 patterns=$8 pages=0
+  shift 8
   mkdir batches
   touch deleted changed new leased patroni unchanged conflicts oversized empty
   [ "$source" = backup ] || echo "$source" >revision
@@ -96,7 +94,7 @@ compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BY
       # Both pages must cover the same range.
       [ "$next" = "$end" ] || read_saved_page "$next"
       start=$next pages=$((pages + 1))
-      compare_pages "$pages" "$max_operations" "$max_bytes" "$if_changed"
+      compare_pages "$pages" "$max_operations" "$max_bytes" "$if_changed" "$patterns"
       keys=$(grep -c '^"Key"' backup) || :
       report_keys $((seen += keys)) "${total:=$in_range}"
       # If the page of the cluster was shorter, the range has not ended.

@@ -34,6 +34,7 @@ import {
   searchHistory,
 } from './history.ts'
 import { prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
+import { ELECTION_PATTERNS } from './patroni.ts'
 
 /** etcd's default for max-txn-ops. */
 const MAX_OPERATIONS = 128
@@ -157,7 +158,7 @@ async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision
     [host],
     () =>
       host.change(scratchWork(cluster))`
-      compare_keys ${directory} ${url} ${revision ?? 'backup'} ${limits} ${actionsOf(run).changed} ${ranges}`.catch(
+      compare_keys ${directory} ${url} ${revision ?? 'backup'} ${limits} ${actionsOf(run).changed} ${ELECTION_PATTERNS} ${ranges}`.catch(
         explainLongKeys,
       ),
     scratchWork(cluster),

@@ -1,28 +1,60 @@
-import { type Problem, warning } from '../../../lib/errors/problem.ts'
-import type { Cluster } from '../../../lib/steps/host.ts'
-import { command } from '../../../lib/util/quote.ts'
+import { type Advice, type Problem, warning } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesOf } from '../../../lib/util/text.ts'
-import { listedNamespaces, patroniPrefixes } from '../../etcd/clients/patroni.ts'
+import { keysInKnownNamespaces, listedNamespaces, patroniPrefixes } from '../../etcd/clients/patroni.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
+import { wrapperFile } from '../../etcd/inventory/paths.ts'
 import { bringsBackAccess } from './access.ts'
 import type { RestoreRun } from './options.ts'
 
+/**
+ * The keys below NAMESPACE/SCOPE/ by which Patroni chooses a primary (patroni/dcs/__init__.py). Their old values are never
+ * right: --keys skips these keys, and the operator deletes them after a whole restore. A leader writes them again.
+ * `value` identifies such a key in any namespace. It is an awk pattern for a Go string literal, without spaces and backslashes.
+ */
+const ELECTION_KEYS = [
+  // Only the nodes in these two keys can become the leader.
+  { name: 'sync', value: '"sync_standby.":' },
+  { name: 'failsafe', value: '/patroni."' },
+  // A pending switchover.
+  { name: 'failover', value: '^"[{]."(leader|member).":' },
+  // The WAL position for `maximum_lag_on_failover`, and its older name.
+  { name: 'status', value: '"optime.":' },
+  { name: 'optime/leader', value: '.' },
+  // It has a lease, so --keys needs no pattern. It is last, because its deletion starts an election.
+  { name: 'leader' },
+]
+
+/** `NAME PATTERN NAME PATTERN …` for `compare_keys`. */
+export const ELECTION_PATTERNS = ELECTION_KEYS.flatMap(({ name, value }) =>
+  value ? [name, value] : [],
+).join(' ')
+
 /** Bytes. etcd loads all values to list the keys, so a larger database would delay a restore. */
 const QUICK_TO_LIST = 100e6
+/** A client can make up any number of Patroni clusters. */
+const MAX_COMMANDS = 20
 
-/** Whether Patroni uses the cluster, in any namespace. `unknown` if the cluster is down or large. */
+/** The prefixes of the Patroni clusters. Some may be missing if etcd is down or large. */
+async function findPatroni(cluster: Cluster) {
+  const [member] = serving(await inspect(cluster))
+  if (!member) return { prefixes: [], isComplete: false }
+  const isLarge = member.status!.used > QUICK_TO_LIST
+  const keys = isLarge ? await keysInKnownNamespaces(member) : linesOf(await member.output('client_keys'))
+  return { prefixes: patroniPrefixes(keys), isComplete: !isLarge && keys.at(-1) === 'complete' }
+}
+
+/** Whether Patroni uses the cluster, in any namespace. */
 export const patroniUse = async (cluster: Cluster): Promise<PatroniUse> => {
   if (listedNamespaces(cluster).length) return 'yes'
-  const [member] = serving(await inspect(cluster))
-  if (!member || member.status!.used > QUICK_TO_LIST) return 'unknown'
-  const keys = linesOf(await member.output('client_keys'))
-  if (patroniPrefixes(keys).length) return 'yes'
-  return keys.at(-1) === 'complete' ? 'no' : 'unknown'
+  const { prefixes, isComplete } = await findPatroni(cluster)
+  if (prefixes.length) return 'yes'
+  return isComplete ? 'no' : 'unknown'
 }
 type PatroniUse = 'yes' | 'no' | 'unknown'
 
-// A restore brings back an old `leader` and `status`. A running replica can find its own name in `leader`, and promote itself.
-// The old WAL position in `status` also lets a lagging replica pass `maximum_lag_on_failover`.
 const OLD_KEYS =
   "The restore sets back Patroni's keys, so a lagging replica can become the primary and lose rows."
 
@@ -48,18 +80,49 @@ ${message}.
 PostgreSQL becomes read-only until you restart Patroni, if the restored data has authentication on.`)
 }
 
-/** A warning after a restore. With authentication on, etcd also does not answer requests with a token from before it. */
-export const restartPatroni = (...uses: PatroniUse[]): Problem | undefined => {
-  const message = ifUsed(uses, 'Restart Patroni now, but only on the last primary')
+/** The run does not delete the keys itself: without them, a replica that still runs can become the primary. */
+async function deleteElectionKeys(member: Host): Promise<Advice> {
+  const { prefixes, isComplete } = await findPatroni(member.cluster)
+  const names = ELECTION_KEYS.map(({ name }) => name).join(' ')
+  const deleteBelow = (prefix: string) =>
+    onHost(
+      member,
+      `for key in ${names}; do ${commandLine([wrapperFile(member.cluster), 'del', prefix])}$key; done`,
+    )
+  const shown = prefixes.slice(0, MAX_COMMANDS)
+  const mayHaveOthers = !isComplete || shown.length < prefixes.length
+  return [
+    (shown.length > 0 || mayHaveOthers) && 'Then delete the old keys that choose a primary.',
+    shown.map(deleteBelow),
+    mayHaveOthers && [
+      `For each ${shown.length ? 'other ' : ''}Patroni cluster, insert the namespace and the scope from patroni.yml:`,
+      deleteBelow('/NAMESPACE/SCOPE/'),
+    ],
+  ]
+}
+
+/**
+ * The steps after a restore, as a warning. `member` has the restored data.
+ * Patroni needs a restart, because etcd does not answer requests with a token from before the restore.
+ */
+export async function restartPatroni(member: Host, earlierUse: PatroniUse): Promise<Problem | undefined> {
+  const uses = [earlierUse, await patroniUse(member.cluster)]
+  const message = ifUsed(uses, 'Restart Patroni now, in this order')
   if (!message) return
   return warning(message, {
     next: [
-      `${OLD_KEYS} Keep Patroni stopped on the replicas. On the last primary:`,
+      `${OLD_KEYS} Patroni may run only on the last primary. On each other node:`,
+      command('systemctl stop patroni'),
+      await deleteElectionKeys(member),
+      'On the last primary:',
       command('systemctl restart patroni'),
-      'Wait until this shows that node as the leader:',
-      command('patronictl list'),
-      'Only then, on each other node:',
-      command('systemctl restart patroni'),
+      'Repeat this for at most 2 minutes, until it shows that node as the leader:',
+      command('timeout 20 patronictl list'),
+      'If it shows “Maintenance mode: on”, the restore has brought back a pause. End the pause, and check again:',
+      command('timeout 20 patronictl resume'),
+      'If the node does not lead, keep the other nodes stopped. See “The last primary does not lead” in docs/restore.md.',
+      'Only when it leads, on each other node:',
+      command('systemctl start patroni'),
     ],
   })
 }

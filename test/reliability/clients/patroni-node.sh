@@ -3,6 +3,7 @@
 set -eu
 PATH=/usr/lib/postgresql/15/bin:$PATH
 CONFIG=/etc/patroni
+ACKNOWLEDGED=/run/acknowledged-rows
 
 # Patroni merges all files in $CONFIG. Everything about etcd comes from the folder of 13-client-access.
 set_up() { # SUITE SCOPE ADDRESS ALL_ADDRESSES
@@ -57,10 +58,18 @@ start_writer() {
 
 write() {
   while :; do
-    printf '%s\n' 'insert into writes default values \watch 0.05' | sql >/dev/null 2>&1 || :
+    printf '%s\n' 'insert into writes default values returning at \watch 0.05' | sql >>$ACKNOWLEDGED 2>/dev/null || :
     echo 'write failed'
     sleep 0.2
   done
+}
+
+acknowledged_rows() { grep -c . $ACKNOWLEDGED; }
+
+lost_rows() { # prints the number of acknowledged rows that the primary does not have
+  grep . $ACKNOWLEDGED >/run/expected-rows
+  sql -c 'select at from writes' >/run/rows
+  grep -cvxFf /run/rows /run/expected-rows || :
 }
 
 longest_pause() { # SINCE: in ms, including the times before the first row and after the last row

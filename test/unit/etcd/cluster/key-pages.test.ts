@@ -61,7 +61,7 @@ for (const [kind, keys] of sampleOf(KINDS, 3, 2)) {
     const { box, largeCounts } = await read(
       t,
       all,
-      directory => sh`compare_keys ${directory} url 2 ${PAGE} 1 1 keep ${keyRange('/a/')} /a/`,
+      directory => sh`compare_keys ${directory} url 2 ${PAGE} 1 1 keep '' ${keyRange('/a/')} /a/`,
     )
     const lines = linesOf(box.read('unchanged'))
     assert.deepEqual([lines.length, new Set(lines).size], [keys.length + 3, keys.length + 3])

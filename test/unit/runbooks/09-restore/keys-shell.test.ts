@@ -3,11 +3,12 @@ import { mkdirSync, readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
+import { ELECTION_PATTERNS } from '../../../../runbooks/tasks/09-restore/patroni.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
 
 test('the history is compared with the chosen revision', async t => {
   const box = sandbox(t)
-  await box.run([sh`compare_keys ${box.directory} url 586 1 1 1 keep`])
+  await box.run([sh`compare_keys ${box.directory} url 586 1 1 1 keep ''`])
   assert.equal(box.read('revision'), '586\n')
 })
 
@@ -26,7 +27,7 @@ test('pages are compared by value and lease, and batches respect both limits', a
   box.write('backup', page(`a=1:0 b=:0 c=1:0 d=${large}:0 e=1:0 f=1:9 g=1:0`))
   box.write('cluster', page('a=01:0 e=1:0 g=2:9 h=1:0'))
   mkdirSync(box.at('batches'))
-  await box.run([sh`cd ${box.directory}`, sh`compare_pages 1 2 300 overwrite`])
+  await box.run([sh`cd ${box.directory}`, sh`compare_pages 1 2 300 overwrite ''`])
   const lists = ['changed', 'deleted', 'unchanged', 'leased', 'new'].map(list =>
     box.read(list)?.replace(/\W/g, ''),
   )
@@ -75,7 +76,7 @@ for (const source of ['backup', '586'])
     const { code, stderr } = await box.run([
       sh`scratch_etcdctl() { cat old; }`,
       sh`etcdctl_at() { if grep -q rev=586; then cat old; else cat now; fi; }`,
-      sh`compare_keys ${box.directory} url ${source} 100 100 9999 overwrite ${keyRange('/')} /`,
+      sh`compare_keys ${box.directory} url ${source} 100 100 9999 overwrite ${ELECTION_PATTERNS} ${keyRange('/')} /`,
     ])
     assert.equal(code, 0, stderr)
     const keysIn = (file: string) => box.read(file)?.match(/(?<=^")[^"]+/gm)

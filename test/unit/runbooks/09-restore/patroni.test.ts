@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { CLIENTS } from '../../etcd/clients/programs.ts'
@@ -28,7 +29,7 @@ const eventsOf = async (w: ReturnType<typeof restorable>, words = RESTORE) => {
   return JSON.stringify(w.events)
 }
 const ORDER =
-  /only on the last primary.*systemctl restart patroni.*Wait until.*leader.*patronictl list.*Only then.*systemctl restart patroni/
+  /only on the last primary.*systemctl restart patroni.*at most 2 minutes.*leader.*patronictl list.*Only when it leads.*systemctl start patroni/
 const CONDITIONAL = /Ignore this if no Patroni/
 
 test('after a restore, the last primary must lead before Patroni starts on another node', async () => {
@@ -55,6 +56,44 @@ test('a restore names Patroni unless the keys show that Patroni does not use the
     assert.match(await eventsOf(w), ORDER)
     assert.match(w.asked[0]!, CONDITIONAL)
   }
+})
+
+test('the old keys that choose a primary are deleted after the replicas stop, and before the primary restarts', async () => {
+  const events = await eventsOf(adopted(/^restored/))
+  const [, keys] =
+    /systemctl stop patroni.*for key in (.*?); do .* del \/pg\/main\/\$key.*systemctl restart/.exec(events)!
+  assert.deepEqual(keys!.split(' ').sort(), [
+    'failover',
+    'failsafe',
+    'leader',
+    'optime/leader',
+    'status',
+    'sync',
+  ])
+  assert.ok(
+    readFileSync(new URL('../../../../docs/restore.md', import.meta.url), 'utf8').includes(`in ${keys};`),
+  )
+})
+
+test('the steps name each Patroni cluster in the restored data, and have a placeholder if some may be missing', async () => {
+  const answering = (reader: string, prefixes: string[]) =>
+    restorable(3, () => {}, {
+      output: (_, script) =>
+        script.startsWith(reader)
+          ? `${prefixes.map(at => `${at}config\n${at}initialize\n`).join('')}complete`
+          : undefined,
+    })
+  const large = answering('patroni_keys', ['/service/pg/'])
+  large.used = 2e9
+  const many = Array.from({ length: 21 }, (_, at) => `/pg/${at}/`)
+  for (const [w, expected] of [
+    [answering('client_keys', ['/a/b/', '/c/d/', '/$(id)/']), ['/a/b/', '/c/d/']],
+    [adopted(/^old/), []],
+    [adopted(/none/, 'incomplete'), ['/NAMESPACE/SCOPE/']],
+    [large, ['/service/pg/', '/NAMESPACE/SCOPE/']],
+    [answering('client_keys', many), [...many.slice(0, 20), '/NAMESPACE/SCOPE/']],
+  ] as const)
+    assert.deepEqual((await eventsOf(w)).match(/(?<= del )\S+(?=\$key)/g) ?? [], expected)
 })
 
 test('the operator learns to stop the replicas while the old cluster still runs, also in a dry run', async () => {
