@@ -52,7 +52,9 @@ const conflictsOn = async (member: Member) => {
             'copy that line into the unit before you remove it, then run the same command again:',
             onHost(member, `systemctl edit --full ${UNIT}`, { tty: true }),
           ]
-        : 'move that setting to etcd.config in the inventory, then run the same command again',
+        : conflicts[0].line.startsWith('ExecStart=')
+          ? `remove ${conflicts[0].where}, or its ExecStart lines. Put any flags that you need into etcd.config in the inventory. Then run the same command again`
+          : 'move that setting to etcd.config in the inventory, then run the same command again',
     })
   const hiddenLog = lines
     .filter(({ line }) => HIDES_LOG.test(line))

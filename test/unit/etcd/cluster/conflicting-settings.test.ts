@@ -17,6 +17,12 @@ test('drop-ins conflict if they set ETCD_ variables or ExecStart, and in style f
   assert.deepEqual(await conflicts('file', dropIns), ['b: ExecStart=/etcd'])
 })
 
+test('a drop-in with ExecStart must be removed, because the inventory has no such setting', async () => {
+  const answers = [{ outputs: { 'show -p Environment': '== /a.conf\nExecStart=/etcd\n' } }]
+  const [problem] = await asked(cluster(), answers, ({ members }) => conflictingSettings(members))
+  assert.match(String(problem!.details.next), /^remove \/a.conf/)
+})
+
 test('ETCD_ variables of systemd itself conflict, and are warnings in style file', async () => {
   const environment = 'Environment=LANG=C.UTF-8 "PS=a ETCD_B" "ETCD_NAME=q\'\\"z\\$h"\n'
   assert.deepEqual(await conflicts('env', environment), [
