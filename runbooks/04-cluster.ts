@@ -31,8 +31,9 @@ import { sh } from '../lib/steps/script.ts'
 import { etcdUnit } from './02-unit.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
+import { readQuorum } from './etcd/cluster/quorum.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
-import { inspectMember, inspectMembers, type Member, tlsPhaseFor } from './etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers, type Member, tlsPhaseFor } from './etcd/cluster/state.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
@@ -164,8 +165,9 @@ async function startMembers(run: Run) {
     await change('Load the databases', stopped, load, options)
   }
 
+  const quorum = hasData && stopped.length ? await readQuorum(await inspect(cluster)) : undefined
   // A linearizable read needs the answer of a majority, so it shows that the member has quorum.
-  const join = (member: Member) => member.change({ ...options, ...ifStartFails(member) })`
+  const join = (member: Member) => member.change({ ...options, ...ifStartFails(member, quorum) })`
     ${start(member)}
     ${untilJoined(member)}
     until_ok ${`${member.name} is healthy`} etcdctl ${linearizableRead(member)}`

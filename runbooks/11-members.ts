@@ -27,6 +27,7 @@ import { membersThatLeft, revokedLoadBalancers, whoLeft } from './etcd/cluster/f
 import { isOutsider, newAddress } from './etcd/cluster/identity.ts'
 import { type Marker, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
+import { hasQuorum } from './etcd/cluster/quorum.ts'
 import { inspect, inspectMember, inspectMembers, leader, serving } from './etcd/cluster/state.ts'
 import { hostsInMove, oldMembers } from './etcd/cluster/unfinished-move.ts'
 import { REPLACING } from './etcd/cluster/unfinished-operation.ts'
@@ -114,8 +115,8 @@ export default runbook(
       {
         guards: ['other-members', 'former-member'],
         when: {
-          text: 'while a member serves, unless a load balancer has left',
-          holds: async state => serving(state).length > 0 && !(await revokedLoadBalancers(state)),
+          text: 'with quorum, unless a load balancer has left',
+          holds: async state => (await hasQuorum(state)) && !(await revokedLoadBalancers(state)),
         },
         reason: 'It gives the cluster the members of the inventory, and asks first.',
       },

@@ -25,7 +25,8 @@ import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { ofAnotherCluster } from './etcd/cluster/identity.ts'
 import { type Marker, markerOf, timestampFor, timestampOf, writeJson } from './etcd/cluster/marker.ts'
 import { unmountedBackups } from './etcd/cluster/mounts.ts'
-import { inspect, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
+import { hasQuorum } from './etcd/cluster/quorum.ts'
+import { inspect, inspectMembers, leader, type Member } from './etcd/cluster/state.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { hostsOf } from './etcd/inventory/cluster.ts'
 import * as paths from './etcd/inventory/paths.ts'
@@ -185,7 +186,7 @@ async function cannotBackUp({ cluster, options }: RemoveRun) {
         orSkip,
       ],
     })
-  if (!serving(member.cluster).length)
+  if (!(await hasQuorum(member.cluster)))
     return warning(
       `The cluster has no quorum. The last backup comes from ${member.name}, and may lack recent writes.`,
     )

@@ -8,6 +8,7 @@ import { balancerSsl, leftMarker, pair } from '../inventory/paths.ts'
 import { inspectCertificate } from '../pki/certificate.ts'
 import { revokedOnMembers } from '../pki/revocation.ts'
 import { UPDATE_INVENTORY } from './member-list.ts'
+import { hasQuorum } from './quorum.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
 import { hostsInMove } from './unfinished-move.ts'
 import { resumeCommand } from './unfinished-operation.ts'
@@ -63,7 +64,7 @@ const waysOut = async (state: ClusterState, left: Member[]): Promise<Advice> => 
       resumeCommand({ again: '16-move.ts --back' }),
     ]
   const remove = [UPDATE_INVENTORY, `Otherwise remove ${names(left)} from the inventory.`]
-  if (serving(state).length)
+  if (await hasQuorum(state))
     return [remove, `Only to add ${names(left)} again:`, runbookCommand('11-members')]
   if (state.members.some(member => !member.leftAt && (member.hasData || left.includes(member)))) return remove
   return [

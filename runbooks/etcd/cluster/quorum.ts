@@ -105,6 +105,14 @@ export const formQuorum = (members: { name: string }[], topology: Topology): boo
       quorum(topology.voters),
   )
 
+/** The other members that commit writes, and have data to copy. */
+export const healthyWithout = (hosts: { name: string }[], { healthy }: Quorum): Member[] =>
+  healthy.filter(member => member.hasData && !hosts.some(({ name }) => name === member.name))
+
+/** Whether the other members have quorum. Both `11-members --replace` and each advice to run it ask this. */
+export const canBeReplaced = (hosts: { name: string }[], found: Quorum): boolean =>
+  formQuorum(healthyWithout(hosts, found), found)
+
 /** How many of these members may fail in the worst case. It is -1 if they have no quorum now. */
 export const failureTolerance = (members: { name: string }[], topology: Topology): number =>
   formQuorum(members, topology)

@@ -185,7 +185,7 @@ export const isMember = (host: Host): host is Member => 'hasData' in host
 export const membersOf = ({ members }: ClusterState, hosts: Host[]): Member[] =>
   hosts.flatMap(host => members.filter(({ name, machine }) => name === host.name && machine === host.machine))
 
-/** Voting members that have a leader. */
+/** Voting members that report a leader, and so can be asked. That does not prove quorum: see `hasQuorum`. */
 export const serving = ({ members }: ClusterState): Member[] =>
   members.filter(member => member.status?.isLearner === false)
 

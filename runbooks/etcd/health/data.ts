@@ -5,10 +5,10 @@ import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { loadedRevision } from '../cluster/data-comparison.ts'
 import { unmountedData } from '../cluster/mounts.ts'
+import { canBeReplaced, hasQuorum, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
 import { dataDirectory, UNIT } from '../inventory/paths.ts'
-import { canBeReplaced } from './last-resort.ts'
 
 // The condition of one member's data.
 
@@ -103,22 +103,26 @@ export const ifQuorumLacksData = (state: ClusterState): Advice => {
   ]
 }
 
+const ifNotReplaceable = async (member: Member): Promise<Advice> =>
+  ifQuorumLacksData(member.cluster) ??
+  ((await hasQuorum(member.cluster))
+    ? ['first repair the other members, then run:', runbookCommand('status')]
+    : saveAndRestore(member))
+
 /** The member cannot rejoin with its data. For a stopped member without quorum, `lostData` has the advice instead. */
 export const mustBeReplaced = async (member: Member): Promise<Problem | undefined> => {
   const { cluster, name } = member
   if (member.operationMarker !== undefined) return
-  const canJoin = canBeReplaced(member)
-  const details = {
-    kind: 'member-down',
-    next: canJoin
-      ? [
-          `replace ${name}. It gets all keys from the other members:`,
-          runbookCommand('11-members', '--replace', name),
-        ]
-      : (ifQuorumLacksData(cluster) ?? saveAndRestore(member)),
-  }
+  const canJoin = async () => canBeReplaced([member], await readQuorum(cluster))
+  const replace = [
+    `replace ${name}. It gets all keys from the other members:`,
+    runbookCommand('11-members', '--replace', name),
+  ]
   if (runsWithoutData(member))
-    return refused(`${name} runs, but its data directory is deleted. It cannot restart.`, details)
+    return refused(`${name} runs, but its data directory is deleted. It cannot restart.`, {
+      kind: 'member-down',
+      next: (await canJoin()) ? replace : await ifNotReplaceable(member),
+    })
   if (await waitsForUnlistedPeer(member))
     return refused(`${name} has no leader. It waits for a member that the inventory does not list`, {
       kind: 'member-down',
@@ -127,7 +131,10 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
         runbookCommand('09-restore', '--from-survivor'),
       ],
     })
-  const fault = canJoin && (await dataFault(member))
-  if (!fault) return
-  return (await unmountedData([member])) ?? refused(`${name} cannot start: it has ${fault}`, details)
+  const fault = await dataFault(member)
+  if (!fault || !(await canJoin())) return
+  return (
+    (await unmountedData([member])) ??
+    refused(`${name} cannot start: it has ${fault}`, { kind: 'member-down', next: replace })
+  )
 }

@@ -7,9 +7,9 @@ import type { EndpointStatus } from '../cluster/etcdctl-json.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { lostPeerAddresses, newAddress } from '../cluster/identity.ts'
 import { clientUrl, listEntry } from '../cluster/member-list.ts'
-import { readQuorum } from '../cluster/quorum.ts'
+import { hasQuorum, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, serving, startupTask } from '../cluster/state.ts'
-import { unfinishedRunbook } from '../cluster/unfinished-operation.ts'
+import { membersToResume } from '../cluster/unfinished-operation.ts'
 import { isStalled } from '../cluster/writes.ts'
 import * as paths from '../inventory/paths.ts'
 import { sourcesNotInCertificate } from '../pki/host-names.ts'
@@ -42,7 +42,7 @@ const roleOf = (status?: EndpointStatus, healthy?: boolean, error = '') => {
 }
 
 /** During a restore, an empty data directory is not a loss. */
-const isRestoring = ({ members }: Member['cluster']): boolean => members.some(unfinishedRunbook)
+const isRestoring = async (state: ClusterState): Promise<boolean> => (await membersToResume(state)).length > 0
 
 const diagnoseMember = async (host: Member) => {
   const { endpoint, ...facts } = await gather({
@@ -82,7 +82,9 @@ const diagnoseMember = async (host: Member) => {
     isStalled: (isVoting || host.status?.isLearner === false) && (await isStalled(host)),
     needsRestart: (host.hasUnverifiedChange && !facts.task) || facts.hasUnloadedCas,
     lostData:
-      role === 'down' && !isRestoring(host.cluster) ? await lostData(host.cluster, [host]) : undefined,
+      role === 'down' && !(await isRestoring(host.cluster))
+        ? await lostData(host.cluster, [host])
+        : undefined,
   } as const
 }
 
@@ -96,17 +98,20 @@ const servesWithoutSsh = async (member: Member): Promise<boolean> => {
 }
 
 /** The one diagnosis for status, restarts, backups and restores. `members` has only the reachable members. */
-export const diagnose = (state: ClusterState) =>
+export const diagnose = async (state: ClusterState) =>
   gather({
     state,
     members: onAll(reachable(state.members), diagnoseMember),
     quorum: readQuorum(state),
+    hasQuorum: hasQuorum(state),
     /** The whole cluster has left these machines on purpose. */
     removed: firstFailure(!serving(state).length && formerMembers(state), removedCluster(state)),
     lostAddresses: lostPeerAddresses(state),
     survivors: survivorsOf(state),
     servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),
     /** The commands to run if lost disks have cost the cluster its quorum. */
-    recovery: isRestoring(state) ? undefined : nothingToJoin(state).then(problem => problem?.details.next),
-    ifBeyondRepair: !isRestoring(state) && restoreAsLastResort(state),
+    recovery: (await isRestoring(state))
+      ? undefined
+      : nothingToJoin(state).then(problem => problem?.details.next),
+    ifBeyondRepair: !(await isRestoring(state)) && restoreAsLastResort(state),
   })

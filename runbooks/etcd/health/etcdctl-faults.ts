@@ -3,6 +3,7 @@ import { showLog } from '../../../lib/ssh/arguments.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { adminUsers } from '../clients/users.ts'
+import { lostSettings } from '../cluster/lost-settings.ts'
 import { inspectMembers, type Member } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
@@ -116,7 +117,9 @@ export const etcdctlFault = async (member: Member): Promise<EtcdctlFault | undef
   // An unverified change may be the cause, and the next rolling restart rolls it back.
   if (member.status?.isLearner !== false || !member.isActive || member.hasUnverifiedChange) return
   if (!member.hasManagedUnit || member.unmanaged) return
-  const error = await readError(member)
+  // The settings also choose the scheme and the port for etcdctl.
+  const [lost, error] = await Promise.all([lostSettings(member), readError(member)])
+  if (lost) return { member, cause: 'other', ...lost }
   return error && !(await isStalled(member)) ? explainEtcdctl(member, error) : undefined
 }
 

@@ -6,8 +6,8 @@ import { leftOutBy, markerOf } from '../cluster/marker.ts'
 import { hasNewPeerAddress, listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { adoptionAdvice } from '../cluster/other-etcd.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
-import { inspect, type Member } from '../cluster/state.ts'
-import { hasUnfinishedRestore, unfinishedRunbook } from '../cluster/unfinished-operation.ts'
+import { hasManagedSettings, inspect, type Member } from '../cluster/state.ts'
+import { hasUnfinishedRestore, isJoining, unfinishedRunbook } from '../cluster/unfinished-operation.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { type Diagnosis, diagnose, type MemberDiagnosis } from './diagnose.ts'
 import { type Findings, fail, onEach, refusesLogin, unreachableHost, warn } from './finding.ts'
@@ -35,12 +35,12 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
   const unreachable = onEach(state.members, member => unreachableMember(member, diagnosis))
   return [
     ...unreachable.filter(({ host }) => !leftOut.includes(host!)),
-    ...onEach(members, unfinishedRun),
+    ...onEach(members, member => unfinishedRun(member, diagnosis)),
     ...unreachable.filter(({ host }) => leftOut.includes(host!)),
     ...(lostAddresses ? [fail('lost-addresses', lostAddresses.message, lostAddresses.details.next)] : []),
     ...onEach(members, member => uncoveredSource(member, diagnosis)),
     ...onEach(mostIsolatedFirst, member => cutLinks(member, diagnosis)),
-    ...onEach(causesFirst, member => withLastResort(member, memberHealth(member, diagnosis))),
+    ...onEach(causesFirst, member => withLastResort(member, diagnosis, memberHealth(member, diagnosis))),
   ]
 }
 
@@ -60,7 +60,7 @@ export const reportDiagnosis = async ({ cluster, report }: Run): Promise<void> =
 const failsReads = ({ scheme, healthy, status }: MemberDiagnosis) =>
   scheme && healthy === false && !status?.errors.length
 
-/** Whether a member counts towards quorum now. */
+/** Whether a member answers its clients now. */
 export const isServing = (member: MemberDiagnosis): boolean =>
   member.isVoting
     ? !member.isStalled && !failsReads(member)
@@ -81,7 +81,11 @@ function* unreachableMember(member: Member, diagnosis: Diagnosis): Findings {
   yield { ...finding, next: [finding.next, mayHaveLeft && UPDATE_INVENTORY, ifGone(member, away, diagnosis)] }
 }
 
-const ifGone = ({ name }: Member, away: Member[], { state, members, survivors }: Diagnosis): Advice => {
+const ifGone = (
+  { name }: Member,
+  away: Member[],
+  { state, members, survivors, hasQuorum }: Diagnosis,
+): Advice => {
   const newMachine = `If it is gone for good, give ${name} a new machine in the inventory, and run:`
   const without = listOption('--without', away)
   const reachesMajority = members.length > away.length
@@ -92,7 +96,7 @@ const ifGone = ({ name }: Member, away: Member[], { state, members, survivors }:
           runbookCommand('09-restore', without),
         ]
       : [newMachine, STATUS]
-  if (members.some(isServing)) return [newMachine, runbookCommand('11-members')]
+  if (hasQuorum) return [newMachine, runbookCommand('11-members')]
   // A member with a hung disk still reports a leader, and its database cannot be copied.
   if (
     reachesMajority ||
@@ -139,21 +143,26 @@ function* cutLinks({ name }: MemberDiagnosis, { state, quorum, members }: Diagno
 }
 
 /** A restore or a replacement that was interrupted. */
-function* unfinishedRun({ host, name }: MemberDiagnosis): Findings {
+function* unfinishedRun({ host, name }: MemberDiagnosis, { quorum, hasQuorum }: Diagnosis): Findings {
   const resume = unfinishedRunbook(host)
-  if (!resume) return
+  if (!resume || (isJoining(host) && !hasQuorum)) return
   const message = `${resume.runbook} is not finished on ${name}. Do not change or start this member`
   // A damaged marker file counts as a restore. But a restore has a marker file on every member.
   const isLeftover = !host.cluster.members.some(other => other !== host && unfinishedRunbook(other))
   yield fail('interrupted', message, [
     resume,
-    isLeftover && resume.runbook === '09-restore' && lastResort(host),
+    isLeftover && resume.runbook === '09-restore' && lastResort(host, quorum),
   ])
 }
 
-/** Ends the advice for a member that does not serve with the repair that needs no diagnosis. */
-function* withLastResort(member: MemberDiagnosis, findings: Findings): Findings {
-  const mayHelp = !isServing(member) && !member.task && !member.newAddress && !member.host.leftAt
+/** Ends the advice of each urgent finding about a member with the repair that needs no diagnosis. */
+export function* withLastResort(
+  member: MemberDiagnosis,
+  { quorum }: Diagnosis,
+  findings: Findings,
+): Findings {
+  const needsAdoption = isServing(member) && !hasManagedSettings(member.host)
+  const mayHelp = !needsAdoption && !member.task && !member.newAddress && !member.host.leftAt
   for (const finding of findings) {
     const isOffered = adviceLines(finding.next).some(
       line => 'runbook' in line && line.args.includes('--replace'),
@@ -161,14 +170,18 @@ function* withLastResort(member: MemberDiagnosis, findings: Findings): Findings 
     const offers =
       mayHelp &&
       finding.level === 'fail' &&
+      finding.kind !== 'open-files' &&
       !isOffered &&
       (member.host.hasData || listEntry(member.host)?.name)
-    yield offers ? { ...finding, next: [finding.next, lastResort(member.host)] } : finding
+    yield offers ? { ...finding, next: [finding.next, lastResort(member.host, quorum)] } : finding
   }
 }
 
 /** Why a member does not serve, and restarts after crashes. */
-function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, members }: Diagnosis): Findings {
+function* memberHealth(
+  member: MemberDiagnosis,
+  { recovery, ifBeyondRepair, hasQuorum }: Diagnosis,
+): Findings {
   const { host, name, role, wrongAnswer } = member
   if (wrongAnswer)
     return yield fail('unreadable', `Cannot read the state of ${name}: ${wrongAnswer}`, findImpostor(host))
@@ -199,6 +212,12 @@ function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, memb
     yield (isAtLimit ? fail : warn)('open-files', `${name} runs, but ${why}`, next)
     if (isAtLimit) return
   }
+  if (member.isStalled && ifBeyondRepair)
+    return yield fail(
+      'stalled',
+      `${name} reports a leader, but cannot commit writes. The cluster has no quorum`,
+      [showLog(host, 'etcd'), ifBeyondRepair],
+    )
   if (role === 'down' && !member.etcdctlFault) {
     const finding = whyDown(member, recovery)
     yield { ...finding, next: [finding.next, ifBeyondRepair] }
@@ -225,7 +244,7 @@ function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, memb
       [
         showLog(host, 'etcd'),
         `If the disk has failed, give ${name} an empty disk, and run:`,
-        members.some(isServing) ? runbookCommand('11-members') : STATUS,
+        hasQuorum ? runbookCommand('11-members') : STATUS,
       ],
     )
   else if (member.etcdctlFault) yield whyUnknown(member, recovery)

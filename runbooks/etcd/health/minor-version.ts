@@ -1,5 +1,6 @@
 import { notice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
+import { hasQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, isInFormedCluster, type Member, serving } from '../cluster/state.ts'
 import { installedEtcd } from '../install/release.ts'
 import { compareVersions, minor } from '../inventory/releases.ts'
@@ -63,7 +64,7 @@ export const newerData = async (state: ClusterState): Promise<Problem | undefine
     because: `once all members run ${minor(found.version)}, an older minor version does not start with their data`,
     next: [
       `your inventory may be old. Update it, or set etcd.version to ${found.version}.`,
-      serving(state).length
+      (await hasQuorum(state))
         ? ['Only for a downgrade on purpose:', runbookCommand('10-upgrade', '--back')]
         : [
             'Only to restore a backup with the older version, first rename the data:',

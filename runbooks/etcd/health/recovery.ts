@@ -14,6 +14,7 @@ import { copiesElsewhere } from '../backup/restic/copies.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { unmountedBackups, unmountedData } from '../cluster/mounts.ts'
+import { hasQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
@@ -120,7 +121,7 @@ const withBestBackup = async (
 
 /** Why the quorum cannot rely on a member with data, as words that follow “etcd1 has”. */
 const faultOf = async (member: Member): Promise<string | undefined> =>
-  isJoining(member) && !serving(member.cluster).length ? 'not finished its join' : dataFault(member)
+  isJoining(member) && !(await hasQuorum(member.cluster)) ? 'not finished its join' : dataFault(member)
 
 const intactMembers = ({ members }: ClusterState) =>
   hostsWhere(members, async member => member.hasWal && member.hasData && !(await faultOf(member)))
@@ -135,30 +136,35 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
   const start = runbookCommand('04-cluster', listOption('--limit', intact))
   const replace = runbookCommand('11-members')
   // etcd adds no member while a voting member is down.
-  if (serving(state).length)
+  if (await hasQuorum(state))
     return stopped.some(member => listEntry(member))
       ? [start, replace]
       : (ifQuorumLacksData(state) ?? [replace])
-  if (await lacksVotes(state)) return findVotersOrRebuild(state, done)
+  if (await lacksVotes(state)) return findCauseOrRebuild(state, done)
   if (intact.length >= quorum(members.length)) {
-    const reconnect = `${names(intact)} have all keys, but no leader. Repair their connections on port ${state.etcd.peerPort}, then run:`
+    const reconnect = `${names(intact)} have all keys, but no quorum. Repair their connections on port ${state.etcd.peerPort}, then run:`
     return [stopped.length ? start : reconnect, replace]
   }
   return rebuild(state, done)
 }
 
-const findVotersOrRebuild = async (state: ClusterState, done?: string): Promise<Advice> => [
-  'The running members are connected, but elect no leader. The cluster may have members that the inventory does not list.',
-  UPDATE_INVENTORY,
-  'Only if no other member can be started or connected, restore the cluster. The last writes may be lost:',
+const findCauseOrRebuild = async (state: ClusterState, done?: string): Promise<Advice> => [
+  serving(state).length
+    ? 'If no disk hangs, the raft logs may conflict. Then restore the cluster from the member with the newest data:'
+    : [
+        'The running members are connected, but elect no leader. The cluster may have members that the inventory does not list.',
+        UPDATE_INVENTORY,
+        'Only if no other member can be started or connected, restore the cluster. The last writes may be lost:',
+      ],
   await rebuild(state, done),
 ]
 
-/** A majority seems to have its data, but does not start or elects no leader. This advice needs no diagnosis. */
+/** A majority seems to have its data, but does not start or commits nothing. This advice needs no diagnosis. */
 export const restoreAsLastResort = async (state: ClusterState): Promise<Advice> => {
-  if (serving(state).length || state.members.some(member => member.isBootstrapping)) return
-  // After a loss of data, `recovery` has the same advice.
-  if (await lacksVotes(state)) return !(await lostData(state)) && findVotersOrRebuild(state)
+  if (state.members.some(member => member.isBootstrapping) || (await hasQuorum(state))) return
+  // After a loss of data, `recovery` has the same advice for the members without a leader.
+  if (await lacksVotes(state))
+    return (serving(state).length > 0 || !(await lostData(state))) && findCauseOrRebuild(state)
   const needed = quorum(state.members.length)
   const intact = await intactMembers(state)
   const failing = await hostsWhere(intact, failsToStart)
@@ -274,7 +280,7 @@ export const lostData = async (
   if (!withData.length && !traces.length) return
   const unnamed = await dataOfRemovedCluster(state, done)
   if (unnamed) return unnamed
-  if (serving(state).length && state.lists.length && !empty.some(member => listEntry(member)))
+  if (state.lists.length && !empty.some(member => listEntry(member)) && (await hasQuorum(state)))
     return refused(`${names(empty)} must first join the running cluster ${state.name}`, {
       state: 'no empty member was started',
       next: runbookCommand('11-members'),
@@ -317,12 +323,14 @@ export const uncheckedBackups = async (state: ClusterState): Promise<Problem | u
   })
 }
 
-/** Empty members cannot join while no member serves. */
-export const nothingToJoin = async (state: ClusterState): Promise<Problem | undefined> =>
-  serving(state).length ? undefined : lostData(state)
+/** Empty members cannot join without quorum. */
+export const nothingToJoin = async (state: ClusterState): Promise<Problem | undefined> => {
+  const loss = await lostData(state)
+  return loss && !(await hasQuorum(state)) ? loss : undefined
+}
 
 /** Members without data must join a serving cluster before they can start. */
 export const mustJoinFirst = async (state: ClusterState): Promise<Problem | undefined> => {
   const empty = state.members.filter(member => !member.hasData)
-  return serving(state).length ? lostData(state, empty) : undefined
+  return empty.length && (await hasQuorum(state)) ? lostData(state, empty) : undefined
 }

@@ -1,7 +1,8 @@
 import type { Options } from '../../../lib/cli/options.ts'
 import { allProblems, type Problem, stopIf } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { type ClusterState, inspect, membersOf, serving } from '../cluster/state.ts'
+import { hasQuorum } from '../cluster/quorum.ts'
+import { type ClusterState, inspect, membersOf } from '../cluster/state.ts'
 import { type EtcdctlCause, etcdctlFaults } from '../health/etcdctl-faults.ts'
 import { GUARD_NAMES, GUARDS, type Guarded, type GuardName } from './guards.ts'
 
@@ -23,8 +24,8 @@ export type Exception<Own extends string = string> = {
 }
 
 export const WITHOUT_QUORUM: Condition = {
-  text: 'while no member serves',
-  holds: state => !serving(state).length,
+  text: 'without quorum',
+  holds: async state => !(await hasQuorum(state)),
 }
 
 export const ONLY_READS = { guards: 'all', reason: 'It only reads the hosts.' } satisfies Exception

@@ -9,7 +9,7 @@ import { unmountedData, unmountedDisks } from '../cluster/mounts.ts'
 import { unmanagedEtcd } from '../cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from '../cluster/state.ts'
 import { unfinishedMove } from '../cluster/unfinished-move.ts'
-import { unfinishedOperation } from '../cluster/unfinished-operation.ts'
+import { membersToResume, unfinishedOperation } from '../cluster/unfinished-operation.ts'
 import { refusedEtcdctl } from '../health/etcdctl-faults.ts'
 import { newerData, pendingUpgrade } from '../health/minor-version.ts'
 import { differentMembers } from '../health/other-members.ts'
@@ -48,7 +48,9 @@ export const GUARDS = {
   },
   'unfinished-run': {
     refuses: 'Another runbook was interrupted while it replaced, moved or renamed the data of a member.',
-    check: inspected((state, run) => unfinishedOperation(state, run.name)),
+    check: inspected(async (state, run) =>
+      unfinishedOperation({ ...state, members: await membersToResume(state) }, run.name),
+    ),
   },
   'former-member': {
     refuses: 'The inventory lists a machine that has left the cluster, or whose certificates are revoked.',

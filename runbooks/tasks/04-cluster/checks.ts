@@ -5,9 +5,10 @@ import { names } from '../../../lib/util/text.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
 import { dataWithoutSettings } from '../../etcd/cluster/other-etcd.ts'
+import { hasQuorum } from '../../etcd/cluster/quorum.ts'
 import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
-import { inspect, isInFormedCluster, isStopped, membersOf, serving } from '../../etcd/cluster/state.ts'
+import { inspect, isInFormedCluster, isStopped, membersOf } from '../../etcd/cluster/state.ts'
 import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { mustBeReplaced } from '../../etcd/health/data.ts'
 import { isAllEmpty, lostData, uncheckedBackups } from '../../etcd/health/recovery.ts'
@@ -66,7 +67,7 @@ export async function checkSettings(run: Run<'plaintext'>) {
 async function emptyMembers(state: ClusterState, members: Member[], newCluster: boolean) {
   const loss = await lostData(state, members)
   // Earlier steps of 11-members give them data from the serving members.
-  if (!loss || serving(state).length) return loss
+  if (!loss || (await hasQuorum(state))) return loss
   if (newCluster && isAllEmpty(state)) return
   return refused(loss.message, {
     ...loss.details,

@@ -4,6 +4,7 @@ import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { bootstrapToken, tokenOn } from '../../etcd/cluster/bootstrap-token.ts'
+import type { Quorum } from '../../etcd/cluster/quorum.ts'
 import {
   inspect,
   inspectMember,
@@ -18,12 +19,12 @@ import { hasExitedSinceStart, needsBootstrap } from './bootstrap.ts'
 
 // Which members start, and what they need first.
 
-export const ifStartFails = (member: Member) => ({
+export const ifStartFails = (member: Member, quorum?: Quorum) => ({
   state: 'started members keep running, and systemd retries the other members',
   next: [
     'if etcd refuses a value, correct it in the inventory and run the same command again. Otherwise:',
     runbookCommand('status'),
-    lastResort(member),
+    quorum && lastResort(member, quorum),
   ],
 })
 

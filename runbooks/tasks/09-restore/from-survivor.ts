@@ -29,6 +29,7 @@ import { allBackups, fetchFromRepository, unlistedBackups } from '../../etcd/bac
 import { snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
+import { hasQuorum } from '../../etcd/cluster/quorum.ts'
 import { inspect, quorum } from '../../etcd/cluster/state.ts'
 import { hasLeader } from '../../etcd/cluster/writes.ts'
 import { survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
@@ -183,10 +184,9 @@ async function quorumNotLost(run: RestoreRun, election: Promise<boolean>) {
   const choice = await differentData(state)
   if (choice) return choice
   if (await waitsForUnlistedPeer(members[0]!)) return
-  const withLeader = await hostsWhere(members, hasLeader)
-  if (withLeader.length)
+  if (await hasQuorum(state))
     return refused('The cluster still has quorum', {
-      because: `etcd reports a leader on ${names(withLeader)}`,
+      because: `etcd reports a leader on ${names(await hostsWhere(members, hasLeader))}`,
       next: [
         'this restore is not needed. If clients still fail, find the cause:',
         runbookCommand('status'),
@@ -202,7 +202,7 @@ async function quorumNotLost(run: RestoreRun, election: Promise<boolean>) {
     return refused(`${names(intact)} still have their data, and together they are a majority`, {
       because: 'a majority has every acknowledged write, but a single member may not',
       next: intact.every(member => member.hasProcess)
-        ? ['find out why they have no leader:', runbookCommand('status')]
+        ? ['find out why they have no quorum:', runbookCommand('status')]
         : ['start these members:', runbookCommand('04-cluster', listOption('--limit', intact))],
     })
   if (!survivors.length)
@@ -220,7 +220,8 @@ async function question({ cluster, options }: RestoreRun, survivors: Host[]): Pr
       : `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
     cluster.restoredPhase && `${schemeSentence(cluster)}.`,
     absent && `${absent} must stay off. Otherwise the old cluster can serve clients next to the new cluster.`,
-    (await lacksVotes(await inspect(cluster))) &&
+    !(await inspect(cluster)).lists.length &&
+      (await lacksVotes(await inspect(cluster))) &&
       'Members that the inventory does not list must stay off. They could serve clients as a second cluster.',
     ...(await onAll(survivors, async host => {
       const { revision, raftAppliedIndex } = (await queryEndpoint(host)).status ?? {}

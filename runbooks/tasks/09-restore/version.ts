@@ -2,7 +2,8 @@ import { type Advice, listOption, refused, runbookCommand } from '../../../lib/e
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
-import { inspect, inspectMembers, serving } from '../../etcd/cluster/state.ts'
+import { hasQuorum } from '../../etcd/cluster/quorum.ts'
+import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
 import { setDataAside } from '../../etcd/health/data.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { compareVersions, minor, minorNumber, newestOf, supports } from '../../etcd/inventory/releases.ts'
@@ -26,7 +27,7 @@ const howToChangeVersion = async (run: RestoreRun, from: string, to: string): Pr
     await inspectMembers(members),
     async member => member.hasData && minor((await installedEtcd(member)).version) !== minor(to),
   )
-  if (!serving(await inspect(run.cluster)).length)
+  if (!(await hasQuorum(await inspect(run.cluster))))
     return [
       withOtherData.length > 0 &&
         'stop etcd and rename the data, because a member with data keeps its minor version:',

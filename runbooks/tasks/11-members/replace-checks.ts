@@ -24,7 +24,7 @@ import {
   unlistedMembers,
 } from '../../etcd/cluster/member-list.ts'
 import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
-import { cutOffFrom, formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
+import { canBeReplaced, cutOffFrom, healthyWithout, readQuorum } from '../../etcd/cluster/quorum.ts'
 import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { unfinishedOperation } from '../../etcd/cluster/unfinished-operation.ts'
 import { hasCorruptAlarm } from '../../etcd/cluster/writes.ts'
@@ -111,12 +111,17 @@ export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined>
     })
 
   const found = await readQuorum(state)
-  const healthy = found.healthy.filter(member => member.hasData && others.includes(member))
+  const healthy = healthyWithout(hosts, found)
   const tooFew =
     found.voters > 2
       ? 'replace one member at a time'
-      : 'first grow the cluster to three members, or see docs/restore.md'
-  if (!state.lists.length || !formQuorum(healthy, found))
+      : [
+          'a cluster of this size is repaired by a restore. Stop the clients, then run:',
+          runbookCommand('08-backup', '--now'),
+          runbookCommand('09-restore', '--snapshot', 'latest'),
+          'Or first grow the cluster to three members',
+        ]
+  if (!state.lists.length || !canBeReplaced(hosts, found))
     return refuse('the other members are not a healthy majority', {
       because: `${quorum(found.voters)} other members must commit writes, and be connected to each other. Healthy now: ${names(healthy) || 'none'}`,
       next: found.healthy.length < found.voters || found.cutLinks.length ? STATUS : tooFew,

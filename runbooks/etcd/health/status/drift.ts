@@ -27,7 +27,7 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
   // In a split cluster, each member list lacks members.
   if (clustersOf(state).length < 2) {
     yield* found(fail, 'copied-data', copiedData(state.members) ?? tooFewIds(state))
-    const isUrgent = otherMembers?.level === 'fail' || !serving(state).length
+    const isUrgent = otherMembers?.level === 'fail' || !cluster.hasQuorum
     yield* found(isUrgent ? fail : warn, 'unknown-member', otherMembers)
   }
   // No runbook starts a member with another minor version.

@@ -41,7 +41,9 @@ const tolerant = (original: Cluster, failures: FailedRead[]): Cluster => {
 }
 
 /** Whether the cluster uses the feature that a path belongs to. status reads the other paths to find leftovers. */
-const isInUse = ({ host, subject }: FailedRead, members: Member[]): boolean => {
+const isInUse = ({ host, subject, problem }: FailedRead, members: Member[]): boolean => {
+  // A hanging mount fails all reads of a script, so this path may not be the cause.
+  if (problem.kind !== 'unreadable-path') return true
   const { backup, etcd, virtualAddress } = host.cluster
   if (paths.isInDirectory(subject, paths.copyState)) return Boolean(backup.elsewhere)
   if (subject === paths.keepalivedConfig) return Boolean(virtualAddress)
@@ -69,6 +71,7 @@ const withoutRecovery = (reading: ClusterReading, incomplete: string[]): Cluster
     otherEtcd: undefined,
     survivors: [],
     recovery: reading.recovery && next,
+    ifBeyondRepair: false,
     members: reading.members.map(member => ({
       ...member,
       lostWal: loss(member.name, member.lostWal),
@@ -95,7 +98,12 @@ export type Reading = Awaited<ReturnType<typeof readDespiteFailures>>
 
 /** Findings that conclude from something missing, by kind. Each needs the reads whose subject has one of these parts. */
 const neededReads = (cluster: Cluster): Record<string, string[]> => ({
-  'member-unasked': ['query_endpoint', paths.unitFile, paths.pair('client').certificate],
+  'member-unasked': [
+    'query_endpoint',
+    paths.unitFile,
+    cluster.etcd.style === 'env' ? paths.environmentFile : paths.configFile,
+    paths.pair('client').certificate,
+  ],
   'balancer-not-set-up': [paths.haproxyConfig],
   'balancer-down': [paths.haproxyUnit],
   'keepalived-down': [paths.keepalivedUnit],

@@ -3,7 +3,7 @@ import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
 import { sharingAnId } from '../../cluster/copied-data.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 import { type Findings, fail, onEach, unreachableHost, warn } from '../finding.ts'
-import { isServing, memberFindings } from '../members.ts'
+import { isServing, memberFindings, withLastResort } from '../members.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
 import {
@@ -42,7 +42,7 @@ const NEEDS_QUORUM = { fail: /^(10|13|14)-/, warn: /^(06|1[0-4])-/ }
 
 const EFFECTS_OF_COPY = /^(member-down|member-unasked|no-leader|stalled|unhealthy|peer-disconnected)$/
 
-/** Replaces advice that cannot work while no member serves. */
+/** Replaces advice that cannot work without quorum. */
 const postponed = (finding: Finding): Finding =>
   adviceLines(finding.next).some(line => 'runbook' in line && NEEDS_QUORUM[finding.level].test(line.runbook))
     ? {
@@ -89,10 +89,11 @@ const findingsIn = (cluster: Reading): Finding[] => {
     sharing.some(({ name }) => name === (host ?? name) || kind === 'peer-disconnected')
   // An edit of the inventory needs no quorum.
   const keepsAdvice = (finding: Finding) =>
-    members.some(isServing) || (finding.level === 'fail' && first.includes(finding))
+    cluster.hasQuorum || (finding.level === 'fail' && first.includes(finding))
   const all = [
     ...failedReads(cluster),
     ...first,
+    ...each(members, fullDisk),
     ...raised.filter(isFirst),
     ...cluster.machines,
     ...memberFindings(cluster).filter(finding => !isRepeated(finding)),
@@ -113,9 +114,8 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each(members, unsafePaths),
     ...cluster.patroni.map(({ kind, message, details }) => warn(kind!, message, details.next)),
     ...databaseSize(cluster),
-    ...each(members, raftLag),
+    ...each(members, member => withLastResort(member, cluster, raftLag(member, cluster))),
     ...each(members, slowDisk),
-    ...each(members, fullDisk),
     ...oldPki(cluster),
     ...unfinishedRotation(members),
     ...versions(cluster),

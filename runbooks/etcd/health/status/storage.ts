@@ -68,6 +68,7 @@ export const canFreeSpace = ({
   state,
   members,
   quorum,
+  hasQuorum,
   alarms,
   servingWithoutSsh,
 }: ClusterReading): boolean => {
@@ -75,9 +76,7 @@ export const canFreeSpace = ({
   // A member with a hung disk still reports a leader, so 14-maintenance waits for its connections too.
   const voting = members.filter(one => one.isVoting || isServing(one)).map(({ name }) => name)
   const isCut = quorum.cutLinks.some(link => link.every(name => voting.includes(name)))
-  return (
-    members.some(isServing) && !isCut && !servingWithoutSsh.length && !state.members.some(unfinishedRunbook)
-  )
+  return hasQuorum && !isCut && !servingWithoutSsh.length && !state.members.some(unfinishedRunbook)
 }
 
 /** Fragmentation, and the fullest database. It is urgent above 95 % of the quota, as in etcd's own alerts. */

@@ -63,6 +63,24 @@ test('a file of a feature that the cluster does not use is only a warning', asyn
   }
 })
 
+test('a read that hangs is one urgent finding, which calls no path unused', async () => {
+  const cluster = await fakeCluster(demo, host =>
+    host.name === 'etcd1'
+      ? query => readError(host, query, 'a command did not finish within 60 s')
+      : answerer(host),
+  )
+  assert.deepEqual(
+    unreadable(await readStatus(cluster)).map(({ message }) => message),
+    ['Cannot read the state of etcd1: a command did not finish within 60 s'],
+  )
+})
+
+test('unreadable settings are not reported as deleted', async () => {
+  const texts = { [paths.unitFile]: `# ${MANAGED}\nExecStart=/etcd --config-file=${paths.configFile}` }
+  const { findings } = await statusWhere(below(paths.configFile), { etcd1: { texts } })
+  assert.doesNotMatch(JSON.stringify(findings), /is missing|--replace/)
+})
+
 test('an unreadable backup directory is not reported as a missing backup', async () => {
   const { findings } = await statusWhere(below(paths.backupDirectory(demo)))
   assert.equal(findings.map(({ kind }) => kind).join(), 'unreadable')

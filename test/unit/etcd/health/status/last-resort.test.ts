@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MANAGED } from '../../../../../lib/resources/files.ts'
+import { configFile, unitFile } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { DOWN, demo, entry, type Hosts, onAllMembers, statusWith } from './fixture.ts'
+
+const STALLED = { outputs: { probe_commit: 'stalled' } }
+const UNASKED = { outputs: { probe_commit: 'unknown', etcdctl_error: 'Error: context deadline exceeded' } }
+const WITHOUT_SETTINGS = {
+  ...UNASKED,
+  texts: {
+    [configFile]: undefined!,
+    [unitFile]: `# ${MANAGED}\nExecStart=/etcd --config-file=${configFile}`,
+  },
+}
+
+const urgent = async (hosts: Hosts, size = 3): Promise<string[]> => {
+  const spec = { ...demo, loadBalancers: [], members: demo.members.slice(0, size) }
+  const { findings } = await statusWith(hosts, spec)
+  return findings.flatMap(({ level, message, next }) =>
+    level === 'fail' ? `${message}\n${adviceText(next)}` : [],
+  )
+}
+
+for (const links of [[1], [1, 2], [1, 2, 3]])
+  test(`if no member of ${links.length} commits, status offers a restore and no replacement`, async () => {
+    const findings = await urgent(onAllMembers({ ...STALLED, links, list: links.map(entry) }), links.length)
+    assert.match(findings[0]!, /no quorum.*09-restore.ts --from-survivor/s)
+    assert.doesNotMatch(findings.join(), /--replace|empty disk/)
+  })
+
+test('if only the leader commits, status offers a restore and no replacement', async () => {
+  const findings = await urgent({ etcd2: STALLED, etcd3: STALLED })
+  assert.match(findings[0]!, /--from-survivor/)
+  assert.doesNotMatch(findings.join(), /--replace/)
+})
+
+test('if no member can be asked, status offers neither a restore nor a replacement', async () => {
+  assert.doesNotMatch((await urgent(onAllMembers(UNASKED))).join(), /09-restore|--replace/)
+})
+
+for (const [fault, etcd2] of Object.entries({
+  'cannot be asked': UNASKED,
+  'does not apply its raft log': { status: { raftIndex: 9000 } },
+}))
+  test(`status offers to replace a serving member that ${fault}`, async () => {
+    assert.match((await urgent({ etcd2 }))[0]!, /--replace etcd2$/)
+  })
+
+test('status names the deleted settings of a running member, and offers to replace it', async () => {
+  const [first] = await urgent({ etcd2: WITHOUT_SETTINGS })
+  assert.match(first!, /^etcd2 runs, but \/etc\/etcd\/etcd.yaml is missing.*--replace etcd2$/s)
+  assert.doesNotMatch(first!, /05-pki/)
+})
+
+test('a single member without its settings gets a repair that needs no other member', async () => {
+  const [first] = await urgent({ etcd1: { ...WITHOUT_SETTINGS, links: [], list: [entry(1)] } }, 1)
+  assert.match(first!, /is missing.*plan an outage.*systemctl restart/s)
+})
+
+test('a full disk is listed before the member that it has stopped', async () => {
+  const findings = await urgent({ etcd2: { ...DOWN, outputs: { 'df -Pk': 'overlay 100 100 0 100% /' } } })
+  assert.match(findings.join(), /100 % full.*etcd2 does not answer/s)
+})
