@@ -82,7 +82,9 @@ const warningsFor = async (member: Member, identity: Identity): Promise<string[]
     processes: otherProcesses(member),
     directives: droppedDirectives(member),
   })
-  const configured = new Set(unmanaged.settings['initial-cluster']?.match(/[^,=]+(?==)/g)).size
+  const configured = new Set(
+    unmanaged.settings['initial-cluster']?.split(',').map(peer => peer.split('=')[0]),
+  ).size
   return [
     member.status?.list?.members.length === 1 &&
       configured > 1 &&

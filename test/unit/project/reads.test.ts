@@ -15,7 +15,7 @@ const functions = functionsOf(
 /** Commands that only read. Add one only if it cannot change anything with these words. */
 const READERS = [
   /:|\[|break|cd|command -v|continue|echo|exit|false|printf|read|return|set|shift|test|true|unset|wait/,
-  /base64|cat|cut|df|du|fold|grep|head|ls|md5sum|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
+  /base64|cat|cut|df|du|fold|grep|head|ls|md5sum|od|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
   /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -u|ss -H[elntp]+|sshd -[tT]|systemd-detect-virt/,
   /awk(?!.*(system\(|print[^}\n]*[>|]))/,
   /find(?!.* -(delete|exec|fprint|ok))/,
