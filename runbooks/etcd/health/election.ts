@@ -9,9 +9,9 @@ import { failsToStart, lastDataFault } from './data.ts'
 
 // Connected members can lack quorum. Their raft logs can conflict, or the cluster has more voting members than the inventory.
 
-/** The members that vote, or that would vote after a start. */
-export const possibleVoters = ({ members }: ClusterState): Promise<Member[]> =>
-  hostsWhere(
+/** The members that vote, or that would vote after a start. Hosts with the same ID have one vote. */
+export const possibleVoters = async ({ members }: ClusterState): Promise<Member[]> => {
+  const intact = await hostsWhere(
     members,
     async member =>
       member.hasData &&
@@ -20,6 +20,8 @@ export const possibleVoters = ({ members }: ClusterState): Promise<Member[]> =>
       !(await lastDataFault(member)) &&
       !(await failsToStart(member)),
   )
+  return intact.filter(one => !one.id || one === intact.find(({ id }) => id === one.id))
+}
 
 /** A majority of the inventory has no quorum, although no member is left to start and no link is left to repair. */
 export const lacksVotes = async (state: ClusterState): Promise<boolean> => {

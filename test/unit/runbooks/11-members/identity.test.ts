@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import members from '../../../../runbooks/11-members.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
+import { possibleVoters } from '../../../../runbooks/etcd/health/election.ts'
 import { removeEntry } from '../../../../runbooks/etcd/service/remove-entry.ts'
 import {
   clusterWith,
@@ -88,4 +89,6 @@ test('if all members have the data of one member, status advises a restore', asy
     outputs: { log_header: '08 01 10 05 1a 04 08 01 10 07' },
   }
   assert.match((await findings(onAllMembers(each))).join('\n'), /^copied-data: .*\n.*--from-survivor$/)
+  // The restore refuses while a majority could vote.
+  assert.equal((await possibleVoters(await inspect(await clusterWith(onAllMembers(each))))).length, 1)
 })
