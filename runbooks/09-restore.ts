@@ -30,14 +30,9 @@ import { installedEtcd } from './etcd/install/release.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { startupFiles, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import {
-  dataPaths,
-  disableMember,
-  enableMember,
-  oldDataPath,
-  stopMember,
-} from './etcd/service/replace-data.ts'
+import { dataPaths, disableMember, enableMember, stopMember } from './etcd/service/replace-data.ts'
 import { untilHealthy } from './etcd/service/restart.ts'
+import { type Aside, setAside } from './etcd/service/set-aside.ts'
 import { mustApplyAccess } from './tasks/09-restore/access.ts'
 import {
   checkAndPrepare,
@@ -87,6 +82,7 @@ export default runbook(
       'snapshot FILE': 'restore a local file, a backup by its name, or latest',
       'keys PREFIX': 'restore only the keys under this prefix; can be repeated',
       'revision REV': 'take the keys from this revision, or list revisions',
+      'database NAME:FILE': 'take the keys from renamed data on this member',
       rehearse: 'test and time a restore, and change nothing',
       'from-survivor': 'restore the newest data after quorum is lost for good',
       'keep NAME': 'with --from-survivor, restore the data of this member',
@@ -224,12 +220,13 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   const unfinished = await notYet('finished', members, marker.newCluster)
   const withLowerQuota = (await inspectMembers(notStarted)).filter(hasLowerQuota)
   const earlierUse = await patroniUse(run.cluster)
+  const aside = await setAside(run, withOldData, { timestamp: marker.timestamp, kept: 'the snapshot' })
 
   // 3. Stop all members.
   await stopOldCluster(run, withOldData, marker, notReady)
 
   // 4. Exchange the directories.
-  await exchangeData(run, withOldData, marker)
+  await exchangeData(run, withOldData, marker, aside)
   await showOldData(run, unfinished, marker)
   await run.ensure('Raise the quota', withLowerQuota, raisedQuota)
 
@@ -265,10 +262,10 @@ async function stopOldCluster(
   await change('Stop all members', members, stop, QUICK)
 }
 
-async function exchangeData({ change }: RestoreRun, members: Host[], marker: RestoreMarker) {
+async function exchangeData({ change }: RestoreRun, members: Host[], marker: RestoreMarker, aside: Aside) {
   const onFailure = { state: 'all members are stopped. No data was deleted', next: resumeOrGiveUp(marker) }
   const exchange = (member: Host, path: string) =>
-    sh`exchange_data ${stagedPath(member, path)} ${path} ${oldDataPath(path, marker.timestamp)} ${UNIT} ${staging(member)}`
+    sh`exchange_data ${stagedPath(member, path)} ${path} ${aside.newName(path)} ${UNIT} ${staging(member)}`
   await change(
     'Rename the old data and move the restored data in',
     members,

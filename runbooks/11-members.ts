@@ -42,6 +42,7 @@ import { removeEntry } from './etcd/service/remove-entry.ts'
 import { stopMember } from './etcd/service/replace-data.ts'
 import { etcdService, transferLeadership } from './etcd/service/restart.ts'
 import { confirmRevocation } from './etcd/service/revoke.ts'
+import { confirmSetAside } from './etcd/service/set-aside.ts'
 import {
   hostsBeforeJoins,
   planRevocation,
@@ -146,12 +147,13 @@ export default runbook(
     const losesMachine =
       leaving.length > 0 || state.members.some(member => !member.hasData && listEntry(member))
     await checkClients(run, withClients)
+    await confirmSetAside(run, leaving, { acceptsUnknown: !isMove })
 
     const returning = await membersThatLeft(state)
     if (returning.length)
-      await run.agreeByName(
-        `${whoLeft(returning)}, so your inventory may be old. This adds ${names(returning)} again.`,
-      )
+      await confirmSetAside(run, returning, {
+        question: `${whoLeft(returning)}, so your inventory may be old. This adds ${names(returning)} again.`,
+      })
     const joining = await confirmJoins(run)
     await confirmRevocation(run, retired)
 
@@ -217,7 +219,10 @@ async function replaceMembers(run: Run, hosts: Host[]) {
   await checkReplacement(run, hosts)
   const issuesCertificates = await needsCertificates(run, hosts)
   const revoked = await planRevocation(run, hosts, issuesCertificates)
-  await run.agreeByName(await effectsOf(hosts, revoked.length > 0))
+  const resuming = await hostsWhere(await inspectMembers(hosts), canResumeJoin)
+  await confirmSetAside(run, except(hosts, resuming), {
+    question: await effectsOf(hosts, revoked.length > 0),
+  })
   await retireLostCertificates(run, hosts, revoked)
 
   // 2. Stop etcd and rename the data. The stop of a leader can cause an election, so the check waits.

@@ -23,7 +23,8 @@ import { url } from './etcd/inventory/formats.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { removeEntry } from './etcd/service/remove-entry.ts'
-import { disableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
+import { disableMember, stopMember } from './etcd/service/replace-data.ts'
+import { confirmSetAside, setAside } from './etcd/service/set-aside.ts'
 import { cannotMove, requireMoveSettings, requireUrl, unusableOldCluster } from './tasks/16-move/checks.ts'
 
 // Adds the inventory's members to a cluster that another tool runs. The old members stay until 11-members removes them.
@@ -106,7 +107,7 @@ async function firstUnit(host: Host) {
 }
 
 async function moveBack(run: Run<'clients-updated'>) {
-  const { cluster, options, check, ensure, agreeByName } = run
+  const { cluster, options, check, ensure } = run
   const state = await inspect(cluster)
   await check('Check the old cluster', unusableOldCluster(state))
   // etcd removes no serving member if that would cost the quorum, so members that are down leave first.
@@ -128,7 +129,8 @@ async function moveBack(run: Run<'clients-updated'>) {
           ],
         }),
     )
-    await agreeByName(`${names(leaving)} will leave the cluster. The data is renamed, not deleted.`)
+    const question = `${names(leaving)} will leave the cluster. The data is renamed, not deleted.`
+    await confirmSetAside(run, leaving, { question })
   }
   for (const host of leaving) await leave(run, host)
   await ensure('Remove the IDs of the old members', reachable(run.members), () => [noFile(paths.moveMarker)])
@@ -137,13 +139,15 @@ async function moveBack(run: Run<'clients-updated'>) {
 }
 
 /** The member stops only after its removal: a single old member has no quorum without it. */
-async function leave({ cluster, members, options, change }: Run, host: Host) {
+async function leave(run: Run, host: Host) {
+  const { cluster, members, options, change } = run
+  const timestamp = markerOf(await inspectMember(host))?.timestamp ?? timestampFor(options)
+  const aside = await setAside(run, [host], { timestamp, areLeaving: true })
   const remove = async (peer: Host) => {
     await recheck(cluster, async () => unusableOldCluster(await inspect(cluster)))
     const member = await inspectMember(host)
     const [entry, successor] = [listEntry(member), unlistedMembers(member.cluster)[0]!]
     const isLeader = member.status?.isLeader
-    const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
 
     if (!host.unreachable)
       await host.change`${disableMember(host, { format: 1, again: '16-move.ts --back', stage: 'stopping', timestamp })}`
@@ -155,7 +159,7 @@ async function leave({ cluster, members, options, change }: Run, host: Host) {
       systemctl disable etcd-backup.timer 2>/dev/null || :
       ${markAsLeft(host)}
       ${stopMember(host)}
-      ${renameData(host, timestamp)}
+      ${aside.rename(host)}
       remove_file ${paths.operationMarker(cluster, host)}`
   }
   const peers = reachable([host, ...members]).slice(0, 1)

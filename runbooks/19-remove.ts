@@ -35,11 +35,14 @@ import { WITHOUT_QUORUM } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { firewallService, noFirewall } from './etcd/service/firewall.ts'
 import { dataPaths, stopMember } from './etcd/service/replace-data.ts'
+import { confirmSetAside, setAside } from './etcd/service/set-aside.ts'
 import { notGone, notThisMember } from './tasks/19-remove/checks.ts'
 import { noManagedFiles, ownDirectories, pathsIn } from './tasks/19-remove/files.ts'
 import { noManagedPackages, stoppedServices } from './tasks/19-remove/services.ts'
 
 type RemoveRun = Run<'without' | 'skip-backup'>
+
+const KEPT = 'the last backup'
 
 export default runbook(
   import.meta,
@@ -192,7 +195,8 @@ async function cannotBackUp({ cluster, options }: RemoveRun) {
     )
 }
 
-async function confirm({ cluster, options, report, agreeByName }: RemoveRun, machines: Host[]) {
+async function confirm(run: RemoveRun, machines: Host[]) {
+  const { cluster, options, report } = run
   const connected = await connectedClients(cluster)
   const users = Object.keys(cluster.access ?? {})
   await report(
@@ -200,8 +204,9 @@ async function confirm({ cluster, options, report, agreeByName }: RemoveRun, mac
     users.length > 0 && warning(`The inventory lists these clients: ${listed(users)}.`),
     options.own.has('skip-backup') && warning('This run takes no last backup.'),
   )
-  await agreeByName(`All clients lose the cluster ${cluster.name}. This removes it from ${names(machines)}.
-The data directories are renamed, and the backups stay.`)
+  const question = `All clients lose the cluster ${cluster.name}. This removes it from ${names(machines)}.
+The data directories are renamed, and the backups stay.`
+  await confirmSetAside(run, run.members, { question, kept: KEPT })
 }
 
 /** A member without quorum accepts no writes, but it can still save a snapshot. */
@@ -243,14 +248,19 @@ async function copyElsewhere({ cluster, change, report }: RemoveRun, member: Hos
   await change('Try to copy the last backup to restic', [member], copy, { timeout })
 }
 
-async function renameData({ members, change }: RemoveRun, timestamp: string) {
+async function renameData(run: RemoveRun, timestamp: string) {
+  const { members, change } = run
   const withData = (await inspectMembers(members)).filter(member => member.hasData || member.hasWal)
-  const renamed = (path: string) => `${path}.removed-${timestamp}`
+  const aside = await setAside(run, withData, { timestamp, label: 'removed', kept: KEPT, areLeaving: true })
   const rename = (host: Host) => host.change`
     ${stopMember(host)}
-    ${dataPaths(host).map(path => sh`rename_data ${path} ${renamed(path)}`)}`
+    ${aside.rename(host)}`
   const notes = withData.flatMap(host =>
-    dataPaths(host).map(path => ({ host: host.name, what: `data ${path}`, how: `-> ${renamed(path)}` })),
+    dataPaths(host).map(path => ({
+      host: host.name,
+      what: `data ${path}`,
+      how: `-> ${aside.newName(path)}`,
+    })),
   )
   await change('Rename the data directories', withData, rename, { notes })
 }

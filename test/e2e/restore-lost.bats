@@ -64,11 +64,11 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
   mapfile -t stages < <(kill_at 'Stop etcd on etcd3' 'Add etcd3' 'Start etcd3')
   for stage in "${stages[@]}"; do
     echo "killed at $stage"
-    begin 11-members --yes --wait 2m
+    begin 11-members --yes --confirm-cluster "$LAB" --wait 2m
     eventually 60 happened "\"phase\":\"begin\".*\"step\":\"$stage"
     kill_run
   done
-  run -0 runbook 11-members --yes --wait 2m
+  run -0 runbook 11-members --yes --confirm-cluster "$LAB" --wait 2m
   all_serve
   [ "$(voters)" = 3 ]
   [ "$(value etcd3 /then)" = yes ]
@@ -102,7 +102,7 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
   for member in etcd2 etcd3; do
     fault start "$member"
     eventually 30 on "$member" true
-    run -0 runbook 11-members --limit "$member" --yes
+    run -0 runbook 11-members --limit "$member" --yes --confirm-cluster "$LAB"
     [ "$(value "$member" /last)" = yes ]
   done
   all_serve

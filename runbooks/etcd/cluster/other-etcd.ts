@@ -11,6 +11,7 @@ import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile, walDirectory, walFilesDirectory } from '../inventory/paths.ts'
 import { MOVE_DATA } from './disk-space.ts'
 import { hostIn } from './member-list.ts'
+import { keysBack, renameByHand } from './renamed-data.ts'
 import { hasManagedSettings, type Member, quorum, runsWithoutData, serving } from './state.ts'
 
 // Checks for the data and processes of an etcd that these runbooks did not set up.
@@ -76,18 +77,15 @@ export const adoptionAdvice = ({ address }: Member): Advice => [
 ]
 
 /** Each host has its own paths. The operator must type a name that needs quotes. */
-const renameCommand = async (member: Member, before: string[]) => {
-  const paths = (await otherEtcdOn(member))!.directories.map(path => (isPath(path) ? path : 'DIRECTORY'))
-  return onHost(
-    member,
-    [...before, ...paths.map(path => `mv ${path}/member ${path}/member.old`)].join(' && '),
-  )
-}
+const memberDirectories = async (member: Member) =>
+  (await otherEtcdOn(member))!.directories.map(path => `${isPath(path) ? path : 'DIRECTORY'}/member`)
 
 /** Advice that keeps the keys of the other etcd. The safest choice is first. */
 const migrationAdvice = async (members: Member[], { clientUrls, etcdctl, tls }: OtherEtcd) => {
   const first = members[0]!
-  const rename = (...before: string[]) => onAll(members, member => renameCommand(member, before))
+  const directories = await onAll(members, memberDirectories)
+  const paths = (member: Member) => directories[members.indexOf(member)]!
+  const rename = (stop?: string) => renameByHand(members, { suffix: 'old', stop, paths })
   const start = await startCommand(first)
   const advice: Advice[] = []
   if (first.service.ActiveState?.startsWith('activ'))
@@ -97,7 +95,7 @@ const migrationAdvice = async (members: Member[], { clientUrls, etcdctl, tls }: 
       'start it again:',
       members.map(member => onHost(member, start)),
     )
-  else return ['if you need the data, start its etcd and run this again. Otherwise:', await rename()]
+  else return ['if you need the data, start its etcd and run this again. Otherwise rename it.', rename()]
 
   // A client can store a value that looks like a member's entry. So the address is never taken from the database.
   const own = clientUrls.find(url => hostIn(url) === first.address)
@@ -114,17 +112,25 @@ const migrationAdvice = async (members: Member[], { clientUrls, etcdctl, tls }: 
     'Stop its clients, so that no write is missed. Then save a snapshot:',
     onHost(first, `${commandLine(connect)} snapshot save /root/old-etcd.db`),
     command(`${onHost(first, 'cat /root/old-etcd.db', { pipe: true }).command} >old-etcd.db`),
-    'Stop it and rename its data. If you do not need the data, start here:',
-    await rename(`systemctl disable --now ${UNIT}`),
+    'Stop it and rename its data. If you do not need the data, start here.',
+    rename(`systemctl disable --now ${UNIT}`),
   )
   // A restore would replace the keys of the managed cluster.
   if (first.cluster.members.some(member => member.hasData && !member.isBootstrapping))
     return [...advice, 'Then run this again']
+  // With etcd's defaults, separate clusters have equal IDs. So nothing shows that one snapshot has all keys.
+  const others = members
+    .slice(1)
+    .flatMap(member => paths(member).map(path => keysBack(member, `${path}.old`)))
   return [
     ...advice,
     'Bootstrap the new cluster, and restore the snapshot:',
     runbookCommand('all', '--adopt'),
     runbookCommand('09-restore', '--snapshot', 'old-etcd.db', '--foreign'),
+    others.length > 0 && [
+      `That snapshot has only the keys of ${first.name}. Each machine may have run its own cluster, so add their keys:`,
+      others,
+    ],
   ]
 }
 
@@ -243,11 +249,8 @@ export const dataWithoutSettings = async (member: Member): Promise<Problem | und
       : 'the host has no settings for this data',
     state: 'it was neither changed nor started',
     next: (await adviceIfInUse([member])) || [
-      'if you need the data, start its etcd and run etcdctl snapshot save. Otherwise:',
-      onHost(
-        member,
-        `${member.isActive ? `systemctl stop ${UNIT} && ` : ''}${commandLine(['mv', directory, `${directory}.old`])}`,
-      ),
+      'if you need the data, start its etcd and run etcdctl snapshot save. Otherwise rename it.',
+      renameByHand([member], { suffix: 'old', stop: member.isActive && `systemctl stop ${UNIT}` }),
     ],
   })
 }

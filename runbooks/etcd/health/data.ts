@@ -1,6 +1,6 @@
 import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { loadedRevision } from '../cluster/data-comparison.ts'
@@ -8,7 +8,7 @@ import { unmountedData } from '../cluster/mounts.ts'
 import { canBeReplaced, hasQuorum, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
-import { dataDirectory, UNIT } from '../inventory/paths.ts'
+import { UNIT } from '../inventory/paths.ts'
 
 // The condition of one member's data.
 
@@ -76,12 +76,6 @@ export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
   !member.isBootstrapping &&
   !member.hasUnverifiedChange &&
   Boolean(await loadedRevision(member))
-
-/** A command for the operator. Afterwards, 11-members adds the member again. */
-export const setDataAside = (host: Host, suffix: string): Advice => {
-  const data = dataDirectory(host.cluster, host)
-  return onHost(host, `systemctl stop etcd && mv ${data} ${data}.${suffix}`)
-}
 
 const saveAndRestore = ({ name }: Member): Advice => [
   'save the keys now, because etcd will soon exit:',

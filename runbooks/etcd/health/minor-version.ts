@@ -1,10 +1,10 @@
 import { notice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { hasQuorum } from '../cluster/quorum.ts'
+import { renameByHand } from '../cluster/renamed-data.ts'
 import { type ClusterState, isInFormedCluster, type Member, serving } from '../cluster/state.ts'
 import { installedEtcd } from '../install/release.ts'
 import { compareVersions, minor } from '../inventory/releases.ts'
-import { setDataAside } from './data.ts'
 
 // Only 10-upgrade changes the minor version of a member that has data.
 
@@ -67,8 +67,11 @@ export const newerData = async (state: ClusterState): Promise<Problem | undefine
       (await hasQuorum(state))
         ? ['Only for a downgrade on purpose:', runbookCommand('10-upgrade', '--back')]
         : [
-            'Only to restore a backup with the older version, first rename the data:',
-            state.members.filter(isInFormedCluster).map(member => setDataAside(member, 'newer')),
+            'Only to restore a backup with the older version, first rename the data.',
+            renameByHand(state.members.filter(isInFormedCluster), {
+              suffix: 'newer',
+              stop: 'systemctl stop etcd',
+            }),
           ],
     ],
   })

@@ -34,11 +34,8 @@ export const dataPaths = (host: Host): string[] => [
 ]
 
 /** `/var/lib/etcd/etcd1.etcd.before-20261121T100000Z` */
-export const oldDataPath = (path: string, timestamp: string): string => `${path}.before-${timestamp}`
-
-/** Renames the data of a stopped member. An empty directory stays. */
-export const renameData = (host: Host, timestamp: string): Script =>
-  sh`${dataPaths(host).map(path => sh`rename_data ${path} ${oldDataPath(path, timestamp)}`)}`
+export const oldDataPath = (path: string, timestamp: string, label = 'before'): string =>
+  `${path}.${label}-${timestamp}`
 
 /** Undoes `disableMember`. The marker file stays under another name, as a record. */
 export const enableMember = (host: Host): Script => sh`

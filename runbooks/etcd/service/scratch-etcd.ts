@@ -38,8 +38,8 @@ const createScratch = (directory: string) => sh`
   rm -rf ${directory}
   install -d -m 700 -g etcd ${directory}`
 
-const restoreScratch = (directory: string, file: string, etcdutl: string) => sh`
-  with_steady_sync ${directory}/data ${etcdutl} snapshot restore ${file} --data-dir=${directory}/data >"$SESSION/out" 2>&1 || restore_failed ${file}
+const restoreScratch = (directory: string, file: string, etcdutl: string, flags: string[] = []) => sh`
+  with_steady_sync ${directory}/data ${etcdutl} snapshot restore ${[file, ...flags]} --data-dir=${directory}/data >"$SESSION/out" 2>&1 || restore_failed ${file}
   chown -R etcd:etcd ${directory}/data
   rm -f ${directory}/*.db
   chmod 710 ${directory}`
@@ -72,13 +72,27 @@ export const createWorkspace = async ({ cluster, change }: Run): Promise<Workspa
   return { host, directory }
 }
 
+/** The file `member/snap/db` of renamed data. Unlike a snapshot, it has no checksum. */
+type Database = { member: Host; database: string; size: number }
+
+/** The file on the host, the command that checks it, and the options that etcdutl needs for it. */
+const inputOf = (source: Source | Database, { host, directory }: Workspace) => {
+  if ('database' in source) return { file: source.database, flags: ['--skip-hash-check'] }
+  if (!source.member) return { file: `${directory}/${source.sha256}.db` }
+  const file = `${backupDirectory(host.cluster)}/${source.manifest!.file}`
+  return { file, verify: sh`require_trailer ${file} ${source.sha256}` }
+}
+
 /** Starts a scratch etcd on the member that has the backup, or else on a follower. It ends with the run at the latest. */
-export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice = RETRY_OR_CHOOSE_BACKUP) => {
+export const startScratchEtcd = async (
+  run: Run,
+  snapshot: Source | Database,
+  next: Advice = RETRY_OR_CHOOSE_BACKUP,
+) => {
   const { cluster, check, change, emit } = run
   const { host, directory } = await workspaceOn(cluster, snapshot.member)
   const { path, etcdutl } = await installedEtcd(host)
-  const copy = `${directory}/${snapshot.sha256}.db`
-  const file = snapshot.member ? `${backupDirectory(cluster)}/${snapshot.manifest!.file}` : copy
+  const { file, verify = [], flags } = inputOf(snapshot, { host, directory })
   const growth = { total: snapshot.size, files: { restore: `${directory}/data/member/snap/db` } }
   const ms = { restore: 0, start: 0 }
 
@@ -86,16 +100,17 @@ export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice 
     'Check the disk space for a scratch etcd',
     tooLittleSpace(host, 2 * snapshot.size, 'a scratch etcd'),
   )
-  await fetchFromRepository(run, snapshot, { inDryRun: true })
+  const isSnapshot = 'sha256' in snapshot
+  if (isSnapshot) await fetchFromRepository(run, snapshot, { inDryRun: true })
   await change(
     'Start a scratch etcd with the snapshot',
     [host],
     async () => {
       await host.change(scratchWork(cluster))`${createScratch(directory)}`
-      if (!snapshot.member) await uploadSnapshot(host, snapshot, emit, directory)
+      if (isSnapshot && !snapshot.member) await uploadSnapshot(host, snapshot, emit, directory)
       const restore = sh`
-        ${snapshot.member ? sh`require_trailer ${file} ${snapshot.sha256}` : []}
-        ${restoreScratch(directory, file, etcdutl)}`
+        ${verify}
+        ${restoreScratch(directory, file, etcdutl, flags)}`
       ms.restore = await timed(host, restore, next, growth)
       const start = sh`
         ${startScratch(directory, path)}

@@ -8,7 +8,6 @@ import {
   stopIf,
   warning,
 } from '../../../lib/errors/problem.ts'
-import { onHost } from '../../../lib/ssh/arguments.ts'
 import { INTEGER, parseJson, SHA256 } from '../../../lib/steps/answers.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -30,6 +29,7 @@ import { snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
 import { hasQuorum } from '../../etcd/cluster/quorum.ts'
+import { renameByHand } from '../../etcd/cluster/renamed-data.ts'
 import { inspect, quorum } from '../../etcd/cluster/state.ts'
 import { hasLeader } from '../../etcd/cluster/writes.ts'
 import { survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
@@ -82,8 +82,8 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
     const onFailure = {
       state: `the data of ${host.name} is kept. The survivors may be stopped`,
       next: [
-        'fix the cause, then run the same command again. If the database is corrupt, leave it out first:',
-        onHost(host, `mv -T ${data}/member ${data}/member.corrupt`),
+        'fix the cause, then run the same command again. If the database is corrupt, leave it out first.',
+        renameByHand([host], { suffix: 'corrupt', paths: () => [`${data}/member`] }),
       ],
     }
     const growth = {

@@ -49,7 +49,9 @@ async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: R
   const marked = await hostsWhere(members, stageOf)
 
   await check('Check that the restore can be given up', cannotGiveUp(members, marker))
-  await agree(`The data from before the restore comes back on ${names(marked)}. Give up the restore?`)
+  await agree(
+    `The restored cluster has acknowledged no write. The data from before the restore comes back on ${names(marked)}. Give up the restore?`,
+  )
   // The restored cluster can start while a question is open. So each step checks again, until the data has moved.
   const stopIfWritten = () => recheck(cluster, () => cannotGiveUp(members, marker))
 
@@ -150,7 +152,7 @@ export async function remainingAfterLoss({ cluster }: RestoreRun): Promise<Host[
   return (await onAll(marked, restoredWal)).includes('written') ? marked : []
 }
 
-const givenUpPath = (path: string, timestamp: string) => `${path}.given-up-${timestamp}`
+const givenUpPath = (path: string, timestamp: string) => oldDataPath(path, timestamp, 'given-up')
 
 function undoExchange(host: Host, path: string, timestamp: string) {
   const [previous, givenUp] = [oldDataPath(path, timestamp), givenUpPath(path, timestamp)]

@@ -1,6 +1,7 @@
 import { type Advice, runbookCommand } from '../../../lib/errors/advice.ts'
 import { failed, NO_CHANGE, notice, Problem, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
 import { bytes, count, linesOf } from '../../../lib/util/text.ts'
 import { describeOrigin, LIST_BACKUPS, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
@@ -33,7 +34,7 @@ import {
   onlyInHistory,
   searchHistory,
 } from './history.ts'
-import { prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
+import { namedDatabase, prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
 import { ELECTION_PATTERNS } from './patroni.ts'
 
 /** etcd's default for max-txn-ops. */
@@ -67,7 +68,20 @@ export async function restoreKeys(run: RestoreRun) {
     prefixesOf(options).includes('/') &&
       notice('--keys / leaves out keys that do not begin with /. --all-keys includes them'),
   )
+  const named = namedDatabase(cluster.members, options)
+  if (named) return fromDatabase(run, named.member, named.database)
   await (revision ? fromRevision(run, state, revision) : fromBackup(run))
+}
+
+async function fromDatabase(run: RestoreRun, member: Host, database: string) {
+  const size = (await member.file(database))?.size
+  const next = ['if keys are missing, try the renamed data of another member, or a backup:', LIST_BACKUPS]
+  if (size === undefined)
+    throw failed(`There is no database ${database} on ${member.name}`, { state: NO_CHANGE, next })
+  const again = restoreCommand(run, ['--database', `${member.name}:${database}`])
+  const scratch = await startScratchEtcd(run, { member, database, size }, next)
+  await restoreDifference(run, scratch, { name: 'the renamed data', size, again, next })
+  await removeScratchEtcd(run, scratch)
 }
 
 async function fromRevision(run: RestoreRun, state: ClusterState, revision: number) {
@@ -117,7 +131,8 @@ async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Or
   const next = history.next ?? origin.next
   const { deleted, changed, leased, patroni, unchanged, empty } = difference
   const hasNoKeys = [deleted, changed, leased, patroni, unchanged].every(({ total }) => !total)
-  if (hasNoKeys && history.before && !run.options.own.has('snapshot')) return history.before
+  const { own } = run.options
+  if (hasNoKeys && history.before && !own.has('snapshot') && !own.has('database')) return history.before
 
   await run.report(history.problem)
   const prefixes = prefixesOf(run.options)

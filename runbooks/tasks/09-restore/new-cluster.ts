@@ -6,6 +6,7 @@ import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { type NewCluster, timestampFor } from '../../etcd/cluster/marker.ts'
 import { inspectMembers, quorum, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
+import { confirmSetAside } from '../../etcd/service/set-aside.ts'
 import { bringsBackAccess } from './access.ts'
 import { includedMembers, type RestoreRun, wantsLatest } from './options.ts'
 import { lastRestore, membersIn, notYet, peersOf, type RestoreMarker, restoreMarkerOf } from './progress.ts'
@@ -90,8 +91,12 @@ export const confirmResume = async (run: RestoreRun, { newCluster, timestamp }: 
   const members = await inspectMembers(membersIn(run, newCluster))
   const unmarked = members.filter(member => !restoreMarkerOf(member))
   const unaware = await notYet('finished', unmarked, newCluster)
-  if (members.length - unaware.length >= quorum(members.length)) return
+  const withOldData = await notYet('exchanged', members, newCluster)
+  const kept = 'the snapshot'
+  if (members.length - unaware.length >= quorum(members.length))
+    return confirmSetAside(run, withOldData, { kept, acceptsUnknown: true })
   await run.report(bringsBackAccess(run.cluster))
-  await run.agreeByName(`Only a minority of the members has recorded the restore of ${timestamp}. Continue only if you or a colleague started it.
-${names(members)} will be stopped, and lose all writes since the snapshot with the checksum ${newCluster.sha256}.`)
+  const question = `Only a minority of the members has recorded the restore of ${timestamp}. Continue only if you or a colleague started it.
+${names(members)} will be stopped, and lose all writes since the snapshot with the checksum ${newCluster.sha256}.`
+  await confirmSetAside(run, withOldData, { kept, question })
 }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import type { OptionSpec, Options } from '../../../lib/cli/options.ts'
 import { listOption, runbookCommand, usage } from '../../../lib/errors/problem.ts'
+import { isPath } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -15,6 +16,7 @@ export type Own =
   | 'all-keys'
   | 'only-deleted'
   | 'revision'
+  | 'database'
   | 'rehearse'
   | 'from-survivor'
   | 'keep'
@@ -41,9 +43,24 @@ export const prefixesOf = ({ own }: Options<Own>): string[] => {
 /** Whether the run has --keys or --all-keys. */
 export const restoresKeys = (options: Options<Own>): boolean => prefixesOf(options).length > 0
 
+/** The member and the file that --database names. @throws Problem exit 2 */
+export const namedDatabase = <One extends { name: string }>(members: One[], { own }: Options<Own>) => {
+  const value = own.get('database')
+  if (value === undefined) return
+  const member = members.find(({ name }) => value.startsWith(`${name}:`))
+  const database = value.slice(value.indexOf(':') + 1)
+  if (member && isPath(database)) return { member, database }
+  throw usage(`--database ${value} does not name a member and an absolute path`, {
+    next: `use the form ${members[0]!.name}:/DIRECTORY/member/snap/db`,
+  })
+}
+
 /** The hosts that must be reachable. A list and --keys work with any member. */
-export const neededHosts = (run: RestoreRun): Host[] =>
-  run.options.own.get('snapshot') === 'list' || restoresKeys(run.options) ? [] : includedMembers(run)
+export const neededHosts = (run: RestoreRun): Host[] => {
+  const named = namedDatabase(run.cluster.members, run.options)
+  if (named) return [named.member]
+  return run.options.own.get('snapshot') === 'list' || restoresKeys(run.options) ? [] : includedMembers(run)
+}
 
 /** Whether a snapshot runs at most as a scratch etcd, so that no member stops. */
 export const usesScratchEtcd = (options: Options<Own>): boolean =>
@@ -84,6 +101,7 @@ export const COMBINATIONS: Pick<OptionSpec, 'excludes' | 'requires'> = {
     'snapshot list': [...KEYS, 'rehearse', 'without', 'set-up', 'foreign', 'again', 'adopt', 'confirm'],
     'give-up': ['snapshot', 'from-survivor', 'revision', 'set-up'],
     snapshot: ['from-survivor', 'revision'],
+    database: ['snapshot', 'revision'],
     keys: ['all-keys', ...NOT_WITH_KEYS],
     'all-keys': NOT_WITH_KEYS,
     rehearse: ['give-up', 'from-survivor', 'set-up', 'again'],
@@ -91,6 +109,7 @@ export const COMBINATIONS: Pick<OptionSpec, 'excludes' | 'requires'> = {
   },
   requires: {
     keep: ['from-survivor'],
+    database: KEYS,
     revision: KEYS,
     'only-deleted': KEYS,
     foreign: ['snapshot'],
@@ -104,6 +123,7 @@ export const validateOptions: NonNullable<Definition<Own>['prepare']> = (cluster
   if (revision && !/^(list|[1-9]\d{0,14})$/.test(revision))
     throw usage(`--revision ${revision} is not a revision`, { next: 'use a number from --revision list' })
 
+  namedDatabase(cluster.members, options)
   const included = includedHosts(cluster.members, options)
   const kept = options.own.get('keep')
   if (kept !== undefined && !included.some(({ name }) => name === kept))

@@ -6,6 +6,7 @@ import { linesOf } from '../../../lib/util/text.ts'
 import { keysInKnownNamespaces, listedNamespaces, patroniPrefixes } from '../../etcd/clients/patroni.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { wrapperFile } from '../../etcd/inventory/paths.ts'
+import { confirmSetAside } from '../../etcd/service/set-aside.ts'
 import { bringsBackAccess } from './access.ts'
 import type { RestoreRun } from './options.ts'
 
@@ -64,18 +65,21 @@ const ifUsed = (uses: PatroniUse[], sentence: string) => {
 }
 
 /** Asks for the cluster's name before a restore. A pause of Patroni does not help, because the restore also sets it back. */
-export async function confirmRestore({ cluster, report, agreeByName }: RestoreRun, question: string) {
+export async function confirmRestore(run: RestoreRun, question: string) {
+  const { cluster, report } = run
+  const ask = (text: string) =>
+    confirmSetAside(run, cluster.members, { question: text, kept: 'the snapshot' })
   await report(bringsBackAccess(cluster))
   const use = await patroniUse(cluster)
   const message = ifUsed([use], 'Stop Patroni on every replica before the restore')
-  if (!message) return agreeByName(question)
+  if (!message) return ask(question)
   // --confirm-cluster and --dry-run do not show the question.
   const next = [
     `${OLD_KEYS} Note the node with the PostgreSQL primary. On each other node:`,
     command('systemctl stop patroni'),
   ]
   await report(warning(message, { next }))
-  await agreeByName(`${question}
+  await ask(`${question}
 ${message}.
 PostgreSQL becomes read-only until you restart Patroni, if the restored data has authentication on.`)
 }

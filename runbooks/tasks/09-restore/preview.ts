@@ -21,7 +21,7 @@ import { allBackups, copiesElsewhere, unlistedBackups } from '../../etcd/backup/
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
 import { MANY_KEYS } from '../../etcd/cluster/large-reads.ts'
-import { inspect, inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
 import { dataPaths, oldDataPath } from '../../etcd/service/replace-data.ts'
 import { snapshotRevision } from './new-cluster.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
@@ -138,7 +138,6 @@ export const schemeSentence = ({ restoredPhase }: Cluster) => restoredPhase && S
 export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Promise<string> {
   const { saved, description, now } = await compare(run, snapshot)
   const absent = run.options.own.list('without').join(', ')
-  const hasOldData = (await inspectMembers(includedMembers(run))).some(member => member.hasData)
   const lines = [
     `The snapshot is ${description}.`,
     now.revision
@@ -151,7 +150,7 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
     (saved.keys ?? 0) > MANY_KEYS &&
       'Clients get no answer while etcd loads the keys: 30 to 60 s for five million. --rehearse measures that time.',
     run.cluster.restoredPhase && `${schemeSentence(run.cluster)}.`,
-    `The cluster loses all later writes.${hasOldData ? ' They stay in the old data, which is renamed.' : ''}`,
+    'The cluster loses all later writes.',
     absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
   ]
   return lines.filter(Boolean).join('\n')

@@ -3,8 +3,8 @@ import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { hasQuorum } from '../../etcd/cluster/quorum.ts'
+import { renameByHand } from '../../etcd/cluster/renamed-data.ts'
 import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
-import { setDataAside } from '../../etcd/health/data.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { compareVersions, minor, minorNumber, newestOf, supports } from '../../etcd/inventory/releases.ts'
 import { dataVersion } from './data-version.ts'
@@ -30,8 +30,8 @@ const howToChangeVersion = async (run: RestoreRun, from: string, to: string): Pr
   if (!(await hasQuorum(await inspect(run.cluster))))
     return [
       withOtherData.length > 0 &&
-        'stop etcd and rename the data, because a member with data keeps its minor version:',
-      withOtherData.map(member => setDataAside(member, distance < 0 ? 'newer' : 'older')),
+        'stop etcd and rename the data, because a member with data keeps its minor version.',
+      renameByHand(withOtherData, { suffix: distance < 0 ? 'newer' : 'older', stop: 'systemctl stop etcd' }),
       `set etcd.version to ${to} in the inventory, then:`,
       ['01-install', '02-unit'].map(runbook => runbookCommand(runbook, limit)),
     ]

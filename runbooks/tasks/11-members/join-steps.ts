@@ -10,8 +10,9 @@ import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { undrain } from '../../etcd/network/drain.ts'
 import { removeEntry } from '../../etcd/service/remove-entry.ts'
-import { disableMember, enableMember, renameData, stopMember } from '../../etcd/service/replace-data.ts'
+import { disableMember, enableMember, stopMember } from '../../etcd/service/replace-data.ts'
 import { untilHealthy, untilReady } from '../../etcd/service/restart.ts'
+import { setAside } from '../../etcd/service/set-aside.ts'
 import {
   cannotJoin,
   confirmJoins,
@@ -24,7 +25,6 @@ import {
   replacedEntries,
   servingPeers,
 } from './joining.ts'
-import { keptData } from './retire.ts'
 
 // The commands of a join, for new, replaced and moved members.
 
@@ -66,27 +66,24 @@ export async function joinCluster(run: Run, host: Host) {
 }
 
 export async function emptyDataDirectory(
-  { cluster, change, report }: Run,
+  run: Run,
   host: Host,
   marker: Marker,
   beforeStop: () => Promise<void>,
 ) {
-  const { name, hasData } = await inspectMember(host)
-  const data = dataDirectory(cluster, host)
-  const { timestamp } = marker
-
-  if (hasData) await report(keptData(host, timestamp))
+  const data = dataDirectory(run.cluster, host)
+  const aside = await setAside(run, [host], { timestamp: marker.timestamp })
 
   const empty = async () => {
     await beforeStop()
     await host.change({ timeout })`
       ${disableMember(host, marker)}
       ${stopMember(host)}
-      ${renameData(host, timestamp)}
+      ${aside.rename(host)}
       make_directory ${data} 0700 etcd etcd
       ${writeMarker(host, { ...marker, stage: 'exchanged' })}`
   }
-  await change(`Stop etcd on ${name} and rename any old data`, [host], empty, { timeout })
+  await run.change(`Stop etcd on ${host.name} and rename any old data`, [host], empty, { timeout })
 }
 
 /** A learner does not count towards quorum, so a failed join cannot cost the quorum. */

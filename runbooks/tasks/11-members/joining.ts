@@ -22,6 +22,7 @@ import { closedPeerUrls } from '../../etcd/network/closed-ports.ts'
 import { listensAtPeerAddress } from '../../etcd/service/peer-urls.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
 import { quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
+import { confirmSetAside } from '../../etcd/service/set-aside.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
 
 // Which members must join, and how far each has come. The commands are in join-steps.ts.
@@ -77,10 +78,12 @@ const joinQuestion = async (members: Member[]): Promise<string> => {
 }
 
 /** Returns the members that must join. Asks once for those that are not `agreed` yet, and whose join has not begun. */
-export async function confirmJoins({ members, agree }: Run, agreed: Host[] = []): Promise<Member[]> {
-  const joining = await joiningMembers(members)
+export async function confirmJoins(run: Run, agreed: Host[] = []): Promise<Member[]> {
+  const joining = await joiningMembers(run.members)
   const open = except(joining, agreed).filter(member => !markerOf(member))
-  if (open.length) await agree(await joinQuestion(open))
+  const question = open.length ? await joinQuestion(open) : undefined
+  const notEmptied = joining.filter(member => !joinProgress(member).emptied)
+  await confirmSetAside(run, notEmptied, { question, allowsYes: true })
   return joining
 }
 

@@ -41,16 +41,20 @@ export async function connectToLeaving(run: Run, wanted: HostSpec[], isMove: boo
   const entries = unlistedMembers(await inspect(cluster))
   const places = listed(wanted.map(({ name, address }) => `${name} (${address})`))
   const work = isMove ? 'looks for clients' : 'stops etcd'
+  const renaming = 'The data is renamed, not deleted. Any writes that the other members lack are discarded.'
   const question = [
     entries.length && `${listed(entries.map(nameOrId))} will leave the cluster.`,
     wanted.length && `This logs in to ${places}, and ${work} there.`,
-    isMove ? 'Afterwards, the move cannot be undone.' : wanted.length && 'The data is renamed, not deleted.',
+    isMove ? 'Afterwards, the move cannot be undone.' : wanted.length && renaming,
   ].filter(Boolean)
   if (question.length) await agreeByName(question.join(' '))
   if (wanted.length && options.dryRun && !options.confirmCluster) {
     const next = runbookCommand('11-members', '--dry-run', '--confirm-cluster', cluster.name)
     await report(
-      notice(`A real run also ${work} on ${places}. To log in there and show these steps:`, { next }),
+      notice(
+        `A real run also ${work} on ${places}. To log in there, compare the data and show these steps:`,
+        { next },
+      ),
     )
     return { leaving: [], withClients: [] }
   }

@@ -12,7 +12,6 @@ import { etcdUnit, etcdUser } from '../../02-unit.ts'
 import { etcdctls } from '../../06-tls.ts'
 import backup from '../../08-backup.ts'
 import { checkPki } from '../../etcd/backup/restic/pki.ts'
-import { hasWritesOf } from '../../etcd/cluster/data-comparison.ts'
 import { giveDataParentsToRoot, plantedPaths } from '../../etcd/cluster/directories.ts'
 import { type Marker, markerOf, writeMarker } from '../../etcd/cluster/marker.ts'
 import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
@@ -93,8 +92,6 @@ export async function effectsOf(hosts: Host[], revokes: boolean): Promise<string
     return [
       `${name} stops, and joins again with etcd ${version}. Its data is renamed, not deleted.`,
       isOlder && `That finishes the upgrade to ${minor(version)}: an older member cannot join.`,
-      (await hasWritesOf(peers[0], member)) === 'not-all' &&
-        `The writes that only ${name} has are discarded.`,
     ]
   })
   const revocation = revokes && 'The old certificates are revoked, and all clients reconnect once.'

@@ -1,4 +1,4 @@
-import { notice, stopIf } from '../../../lib/errors/problem.ts'
+import { stopIf } from '../../../lib/errors/problem.ts'
 import { compare, scriptOf } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -8,11 +8,11 @@ import { noMetrics } from '../../etcd/backup/service.ts'
 import { markAsLeft } from '../../etcd/cluster/former-members.ts'
 import { timestampFor } from '../../etcd/cluster/marker.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
-import { inspect, inspectMembers, type Member } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
 import type { UnownedCertificate } from '../../etcd/health/unowned-certificates.ts'
-import { dataDirectory } from '../../etcd/inventory/paths.ts'
-import { oldDataPath, PAUSE_BACKUPS, renameData, stopMember } from '../../etcd/service/replace-data.ts'
+import { PAUSE_BACKUPS, stopMember } from '../../etcd/service/replace-data.ts'
 import { ofFormerMembers, revokeFormerMembers } from '../../etcd/service/revoke.ts'
+import { setAside } from '../../etcd/service/set-aside.ts'
 import { joiningMembers } from './joining.ts'
 import { cannotRemove, isRemoved } from './leaving.ts'
 
@@ -32,9 +32,9 @@ export async function retireHosts(run: Run, leaving: Host[]) {
 }
 
 /** Leaves these machines without data and backups, and with the marker file of a former member. */
-export async function retireMachines({ options, change, report }: Run, removed: Member[]) {
-  const timestamp = timestampFor(options)
-  const retire = async (host: Member) => {
+export async function retireMachines(run: Run, removed: Host[]) {
+  const aside = await setAside(run, removed, { timestamp: timestampFor(run.options), areLeaving: true })
+  const retire = async (host: Host) => {
     if (await isEnabled(host, 'etcd-backup.timer')) await host.change`systemctl disable etcd-backup.timer`
     await host.change`${PAUSE_BACKUPS}`
     // The metrics would raise alerts about the certificates of the host.
@@ -44,10 +44,9 @@ export async function retireMachines({ options, change, report }: Run, removed: 
       flush_links
       ${markAsLeft(host)}
       ${stopMember(host)}
-      ${renameData(host, timestamp)}`
-    if (host.hasData) await report(keptData(host, timestamp))
+      ${aside.rename(host)}`
   }
-  await change('Stop etcd and rename the data of removed members', removed, retire)
+  await run.change('Stop etcd and rename the data of removed members', removed, retire)
 }
 
 /** The members that this run removes, and the members that join again. */
@@ -65,10 +64,4 @@ export async function revokeCertificates(run: Run, agreed: UnownedCertificate[],
 /** Whether the unit starts at boot. */
 export async function isEnabled(host: Host, unit: string) {
   return (await host.unit(unit)).UnitFileState === 'enabled'
-}
-
-/** A notice with the new name of the data directory. */
-export function keptData(host: Host, timestamp: string) {
-  const path = oldDataPath(dataDirectory(host.cluster, host), timestamp)
-  return notice(`${host.name} keeps its old data in ${path}`)
 }

@@ -105,7 +105,7 @@ export const clusters: Entry[] = [
         )
       },
       undo: async testbed => {
-        await mustRun(testbed.lab, '11-members')
+        await mustRun(testbed.lab, '11-members', ['--yes', '--confirm-cluster', testbed.lab.name])
         await serves(testbed, 'etcd3')
       },
     },

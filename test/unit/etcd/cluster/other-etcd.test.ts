@@ -138,12 +138,14 @@ test('the advice saves the other etcd before it stops it', async () => {
     'zx runbooks/17-adopt.ts --from 10.0.0.11 --hosts adopted/hosts.yaml\n',
     'zx runbooks/17-adopt.ts\n',
     '--endpoints=http://10.0.0.11:2379 snapshot save /root/old-etcd.db',
+    'The data on etcd1, etcd2 cannot be compared',
     ...[11, 12].map(
       n =>
-        `ssh 10.0.0.${n} "systemctl disable --now etcd.service && mv /var/lib/etcd/member /var/lib/etcd/member.old"\n`,
+        `ssh 10.0.0.${n} "systemctl disable --now etcd.service && mv -T /var/lib/etcd/member /var/lib/etcd/member.old"\n`,
     ),
     'zx runbooks/all.ts --adopt',
     '09-restore.ts --snapshot old-etcd.db --foreign',
+    '--all-keys --only-deleted --database etcd2:/var/lib/etcd/member.old/snap/db',
   )
   inOrder(
     adviceText((await refusal(otherEtcd('inactive'))).details.next),
@@ -209,7 +211,7 @@ test('the advice for a host has only the plain paths that this host has reported
     otherEtcd('active', 'other /a/../b'),
   )
   const advice = adviceText(details.next)
-  assert.deepEqual(advice.match(/^ssh \S+|(?<=mv )\S+(?=.member )/gm)!.slice(-8), [
+  assert.deepEqual(advice.match(/^ssh \S+|(?<=mv -T )\S+(?=.member )/gm)!.slice(-8), [
     ...['ssh 10.0.0.11', '/var/lib/etcd', '/etc'],
     ...['ssh 10.0.0.12', '/var/lib/etcd'],
     ...['ssh 10.0.0.13', '/var/lib/etcd', 'DIRECTORY'],

@@ -54,6 +54,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     loggedClusterId: '',
     /** The revision in the database of a survivor, if it is not 9. */
     survivorRevisions: {} as Record<string, number>,
+    /** The hash of each member's keys. Without it, a member cannot be compared. */
+    hashes: {} as Record<string, number | undefined>,
     /** Members that the member list has at localhost. */
     onLocalhost: [] as string[],
   }
@@ -243,7 +245,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       if (script.startsWith('restored_wal') && keysOf(host)?.startsWith('restored'))
         return m.files.has(`${dataOf(host)}/member/written`) ? 'written' : 'untouched'
       if (script === '/usr/bin/etcd --version') return m.files.get('/usr/bin/etcd')?.text
-      if (script.includes('hashkv') && m.runs) return JSON.stringify([{ HashKV: { hash: keysOf(host) } }])
+      if (script.includes('hashkv') && m.runs)
+        return JSON.stringify([{ HashKV: { hash: play.hashes[host.name] ?? keysOf(host) } }])
       if (/^dd if=\S+\.db /.test(script)) {
         const known = [...contents].find(([name]) => script.includes(name))
         return known?.[1].toString('latin1') ?? ''

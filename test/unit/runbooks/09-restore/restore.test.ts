@@ -65,7 +65,7 @@ test('a restore names only the old data that exists', async () => {
     }
     await w.restore(RESTORE)
     assert.deepEqual(JSON.stringify(w.events).match(/(?<=\[")etcd\d(?=","[^"]+\.before-)/g) ?? [], expected)
-    assert.equal(/stay in the old data/.test(w.asked.join()), expected!.length > 0)
+    assert.equal(/stay only in the renamed data/.test(w.asked.join()), expected!.length > 0)
   }
 })
 

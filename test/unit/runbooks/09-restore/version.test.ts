@@ -29,7 +29,7 @@ const advice = async (w: ReturnType<typeof restorable>, snapshot: string): Promi
 }
 
 const renameAsAdvised = (w: ReturnType<typeof restorable>, text: string) => {
-  for (const [, from, to] of text.matchAll(/&& mv (\S+) ([^\s"']+)/g))
+  for (const [, from, to] of text.matchAll(/&& mv -T (\S+) ([^\s"']+)/g))
     for (const machine of w.machines.values()) rename(machine, from!, to!)
 }
 

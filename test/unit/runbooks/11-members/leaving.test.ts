@@ -13,7 +13,7 @@ test('an unlisted member leaves after the cluster name is typed, and its host is
   const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
   await w.join(wanted)
   assert.deepEqual(w.asked, [
-    'etcd3 will leave the cluster. This logs in to etcd3 (10.0.0.13), and stops etcd there. The data is renamed, not deleted.',
+    'etcd3 will leave the cluster. This logs in to etcd3 (10.0.0.13), and stops etcd there. The data is renamed, not deleted. Any writes that the other members lack are discarded.',
   ])
   assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
   assert.deepEqual(
