@@ -84,7 +84,7 @@ const FREES_SPACE = [/ compact$/, / defrag$/, / disarm$/, / .run.etcd-runbooks.d
 
 /** By the runbook and the text of the condition, as in docs/guards.md. */
 export const ROWS: Record<string, Row[]> = {
-  '01-install while no member serves': [
+  '01-install without quorum': [
     {
       claim: 'it adds a release, and leaves the installed release and the units',
       given: after(stop, newMachine, addClient, newVersionAndSetting),
@@ -105,14 +105,14 @@ export const ROWS: Record<string, Row[]> = {
       thenRefuses: /another minor version/,
     },
   ],
-  '02-unit while no member serves': [
+  '02-unit without quorum': [
     {
       claim: 'only the new machine gets the new version',
       given: after(stop, newMachine, addClient, newVersionAndSetting),
       changesOnly: [/^etcd3 \S+etcd.service$/, /^etcd3 (user|group|.etc.etcd$)/],
     },
   ],
-  '03-datadir while no member serves': [
+  '03-datadir without quorum': [
     {
       claim: 'only the new machine gets directories',
       given: after(stop, newMachine, addClient, newVersionAndSetting),
@@ -148,7 +148,7 @@ export const ROWS: Record<string, Row[]> = {
       changesOnly: [/ restart etcd$/, /etcd.yaml$/],
     },
   ],
-  '05-pki while no member serves': [
+  '05-pki without quorum': [
     {
       claim: 'only the new machine gets certificates',
       given: after(stop, newMachine, newVersionAndSetting),
@@ -184,7 +184,7 @@ export const ROWS: Record<string, Row[]> = {
       changesOnly: [/ (stop|start|enabled) etcd/, / disarm$/, / .var.lib.etcd\//],
     },
   ],
-  '11-members while a member serves, unless a load balancer has left': [
+  '11-members with quorum, unless a load balancer has left': [
     {
       claim: 'it removes the unlisted member, and leaves the other members',
       given: async () => {
@@ -250,7 +250,7 @@ export const ROWS: Record<string, Row[]> = {
       changesOnly: [],
     },
   ],
-  '19-remove while no member serves': [
+  '19-remove without quorum': [
     {
       claim: 'it leaves the renamed data and the backups of machines that left',
       given: async () => {
