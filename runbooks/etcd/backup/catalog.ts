@@ -67,11 +67,15 @@ export const memberBackups = async ({ members }: Cluster, read = backupsOn) => {
   return (await onAll(reachable(members), backupsOf)).flat()
 }
 
+/** Undefined if this file is missing, unreadable or invalid. */
+export const localManifest = (path: string): Manifest | undefined =>
+  attempt(() => parseManifest(readFileSync(path, 'utf8')))
+
 /** Backups in backup.fetchTo on this machine. */
 export const localBackups = ({ name, backup: { fetchTo } }: Cluster): Manifest[] =>
   (attempt(() => readdirSync(fetchTo)) ?? [])
     .filter(file => file.endsWith('.json'))
-    .flatMap(file => attempt(() => parseManifest(readFileSync(join(fetchTo, file), 'utf8'))) ?? [])
+    .flatMap(file => localManifest(join(fetchTo, file)) ?? [])
     .filter(({ cluster, file }) => cluster === name && existsSync(join(fetchTo, file)))
 
 /** Where backups are apart from the members, for messages. */

@@ -1,5 +1,3 @@
-import { type Problem, warning } from '../../../lib/errors/problem.ts'
-import { onHost } from '../../../lib/ssh/arguments.ts'
 import { HEX_ID, hasForm, INTEGER, optional, parseJson, SHA256 } from '../../../lib/steps/answers.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
@@ -76,29 +74,21 @@ export const goodBackups = ({ name }: { name: string }, lines = ''): Manifest[] 
     .filter(({ restored, cluster, file }) => restored && cluster === name && file.startsWith(`${name}-`))
     .sort(newestFirst)
 
-/** A script that prints each manifest whose snapshot exists. Its last line is `unread` if some may be missing. */
-export const listManifests = (cluster: ClusterSpec): string =>
-  `directory=${quote(backupDirectory(cluster))}
+/**
+ * A script that prints `snapshot NAME` for each snapshot, and then their manifests. Its last line is `unread` if some
+ * may be missing. Unlike cat, sed does not join a truncated manifest with the next one.
+ */
+export const listManifests = (cluster: ClusterSpec, directory = backupDirectory(cluster)): string =>
+  `directory=${quote(directory)}
 case $(ls "$directory/" 2>&1 >/dev/null) in '') cd "$directory" ;; *'No such file'*) exit 0 ;; *) echo unread && exit ;; esac
+for file in *.db; do [ ! -e "$file" ] || printf 'snapshot %s\\n' "$file"; done
 set --
 for manifest in *.json; do [ ! -e "\${manifest%.json}.db" ] || set -- "$@" "$manifest"; done
-[ $# = 0 ] || cat -- "$@" 2>/dev/null || printf '\\nunread\\n'`
+[ $# = 0 ] || sed '' -- "$@" 2>/dev/null || printf '\\nunread\\n'`
 
 /** The good backups on a member, the newest first. */
 export const backupsOn = async (host: Host): Promise<Manifest[]> =>
   goodBackups(host.cluster, await host.output(listManifests(host.cluster)))
-
-/** A warning if `backupsOn` may lack backups. A broken disk on one member must not prevent a restore. */
-export const unreadBackups = async (host: Host): Promise<Problem | undefined> => {
-  const output = await host.output(listManifests(host.cluster))
-  if (output !== undefined && !output.endsWith('unread')) return
-  return warning(`Cannot read all backups on ${host.name}, so a newer backup may be left out`, {
-    next: [
-      'to see the error:',
-      onHost(host, `grep -R --include=*.json revision ${quote(backupDirectory(host.cluster))}`),
-    ],
-  })
-}
 
 /** The newest good backup on any of these hosts that is reachable. */
 export const newestBackupOf = async (hosts: Host[]): Promise<Manifest | undefined> =>

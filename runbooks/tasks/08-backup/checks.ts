@@ -1,17 +1,21 @@
 import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { NOT_SET_UP, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { secretWouldBeLogged } from '../../../lib/ssh/sudo.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
+import { newestBackupOf } from '../../etcd/backup/manifest.ts'
 import { credentialFiles } from '../../etcd/backup/restic/service.ts'
 import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
+import { oldBackupDirectory, otherDirectories } from '../../etcd/backup/unlisted.ts'
 import { unsafeBackupDirectory } from '../../etcd/cluster/directories.ts'
 import { unmountedBackups, withBackupDisk } from '../../etcd/cluster/mounts.ts'
 import { inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
+import { backupDirectory } from '../../etcd/inventory/paths.ts'
 
 /** Returns the members on which backups can be set up. */
 export async function checkBackups(run: Run<'now'>): Promise<Host[]> {
@@ -19,7 +23,10 @@ export async function checkBackups(run: Run<'now'>): Promise<Host[]> {
   const hosts = await withBackupDisk(run.members)
   await reportMissingDisks(run, hosts)
   const members = membersOf(await inspect(cluster), hosts)
-  await stopIf(members.map(member => [unsafeBackupDirectory(member), loggedCredentials(member)]))
+  await stopIf(
+    members.map(member => [unsafeBackupDirectory(member), loggedCredentials(member)]),
+    formerDirectory(cluster),
+  )
   await check('Check that etcd is installed', members.map(notInstalled))
   await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
   // An old restic must not prevent a local backup in an emergency. Its copy is refused later.
@@ -48,6 +55,22 @@ async function reportMissingDisks({ name, members, options, report, atEnd }: Run
       ),
     )
   else await report(warning(missing.message, details))
+}
+
+/** A new directory gets a first backup. In a directory that was used before, an old backup would become the latest. */
+async function formerDirectory(cluster: Cluster) {
+  const problem = await oldBackupDirectory(cluster)
+  const others = await otherDirectories(cluster)
+  if (problem?.level !== 'fail' || !(await newestBackupOf(others.map(({ host }) => host)))) return
+  const own = backupDirectory(cluster)
+  return refused(problem.message, {
+    ...problem.details,
+    next: [
+      problem.details.next,
+      `To go back to ${cluster.backup.directory}, first rename its old backups:`,
+      others.map(({ host }) => onHost(host, `mv -T ${own} ${own}.old`)),
+    ],
+  })
 }
 
 function notInstalled({ name, cluster, isInstalled }: Member) {

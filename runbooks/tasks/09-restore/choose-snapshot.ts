@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { failed, NO_CHANGE, notice, refused, stopIf, usage } from '../../../lib/errors/problem.ts'
+import { failed, NO_CHANGE, notice, refused, stopIf, usage, warning } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import {
@@ -22,14 +22,10 @@ import {
   unclearLatest,
 } from '../../etcd/backup/catalog.ts'
 import { fetchBackup } from '../../etcd/backup/fetch.ts'
-import { goodBackups, type Manifest } from '../../etcd/backup/manifest.ts'
-import {
-  allBackups,
-  copiesElsewhere,
-  fetchFromRepository,
-  unlistedBackups,
-} from '../../etcd/backup/restic/copies.ts'
+import { goodBackups, type Manifest, newestFirst } from '../../etcd/backup/manifest.ts'
+import { allBackups, copiesElsewhere, fetchFromRepository } from '../../etcd/backup/restic/copies.ts'
 import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
+import { oldBackupDirectory, unlistedBackups } from '../../etcd/backup/unlisted.ts'
 import { type NewCluster, writeJson } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
@@ -99,9 +95,14 @@ export async function findSnapshot(run: RestoreRun): Promise<Source | undefined>
   const withCopies = !latest?.member || !usesScratchEtcd(options)
   const all = await allBackups(cluster, withCopies)
   // Without any backup, `noSnapshot` has the error of the repository.
-  if (wantsLatest(options)) await run.report(unlistedBackups(cluster, withCopies && latest !== undefined))
+  if (wantsLatest(options))
+    await checkBackupList(
+      run,
+      withCopies && (latest !== undefined || !(await copiesElsewhere(cluster)).problem),
+    )
   const rivals = rivalBackups(await inspect(cluster), latest, all)
   await stopIf(unclearLatest(rivals, file => restoreCommand(run, ['--snapshot', file])))
+  if (latest) await run.report(laterCluster(cluster, latest.manifest, all))
   const withId = findById(name, all)
   const backup = latest ?? withId ?? all.find(one => one.manifest.file === name)
   if (backup && !withId && isAmbiguous(backup, all))
@@ -114,9 +115,27 @@ export async function findSnapshot(run: RestoreRun): Promise<Source | undefined>
   if (wantsLatest(options)) return
   const { problem } = await copiesElsewhere(cluster)
   if (problem) throw problem
+  await checkBackupList(run)
   throw failed(`There is no backup ${name} on a reachable member or in ${otherPlaces(cluster)}`, {
     state: NO_CHANGE,
     next: LIST_BACKUPS,
+  })
+}
+
+/** Warns of the backups that the run cannot consider. @throws Problem exit 5 for an old backup.directory */
+export async function checkBackupList({ cluster, report }: RestoreRun, withCopies = true) {
+  const directory = await oldBackupDirectory(cluster)
+  await stopIf(directory)
+  await report(directory, unlistedBackups(cluster, withCopies))
+}
+
+/** Members that were set back to the time before a restore have no backup of the restored cluster. */
+async function laterCluster(cluster: Cluster, latest: Manifest, all: Backup[]) {
+  if ((await inspect(cluster)).lists.some(({ id }) => id === latest.clusterId)) return
+  const [last] = all.map(({ manifest }) => manifest).sort(newestFirst)
+  if (!last || last.clusterId === latest.clusterId) return
+  return warning(`${last.file} was saved later, but is left out because it has another cluster ID`, {
+    next: ['compare the backups:', LIST_BACKUPS],
   })
 }
 

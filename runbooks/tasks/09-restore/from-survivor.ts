@@ -24,7 +24,7 @@ import {
 } from '../../etcd/backup/catalog.ts'
 import { fetchBackup } from '../../etcd/backup/fetch.ts'
 import type { Manifest } from '../../etcd/backup/manifest.ts'
-import { allBackups, fetchFromRepository, unlistedBackups } from '../../etcd/backup/restic/copies.ts'
+import { allBackups, fetchFromRepository } from '../../etcd/backup/restic/copies.ts'
 import { snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
@@ -40,7 +40,8 @@ import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { stopMember } from '../../etcd/service/replace-data.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
-import { fetchPinned } from './choose-snapshot.ts'
+import { cannotRestore } from './checks.ts'
+import { checkBackupList, fetchPinned } from './choose-snapshot.ts'
 import { cannotKeep, stopOtherMembers } from './kept-survivor.ts'
 import { newestCopy } from './newest-survivor.ts'
 import { type RestoreRun, restoreCommand } from './options.ts'
@@ -62,6 +63,7 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
     check(kept ? `Check the data of ${kept}` : 'Check that quorum is lost for good', notNeeded())
 
   await checkQuorum()
+  if (!kept) await checkBackupList(run)
   const found = await findSurvivors(run)
   if (found.unsaved.length || kept) {
     await checkCapacity(run, await expectedFrom(found.survivors))
@@ -75,7 +77,7 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   // One check for all survivors, because the first stop changes its result.
   let lastCheck: Promise<unknown> | undefined
   const save = async (host: Host) => {
-    lastCheck ??= recheck(cluster, notNeeded)
+    lastCheck ??= recheck(cluster, () => [notNeeded(), cannotRestore(run)])
     await lastCheck
     const data = dataDirectory(cluster, host)
     const { etcdutl } = await installedEtcd(host)
@@ -127,12 +129,11 @@ const LOGGED_CLUSTER_ID = `newest_json_lines 5000 -u ${UNIT} | grep -o '"cluster
 
 /** A survivor that was stopped, cut off or set back can be older than a backup from another member. */
 async function newerBackup(run: RestoreRun, host: Host, revision: number): Promise<Backup | undefined> {
-  const { cluster, report } = run
+  const { cluster } = run
   // A backup of an earlier cluster can also have a higher revision. A member that was started empty has a wrong ID.
   const clusterId = revision > 1 && (await host.output(LOGGED_CLUSTER_ID))
   // A local backup needs no fetch, so it comes first.
   const all = [...localBackups(cluster).map(manifest => ({ manifest })), ...(await allBackups(cluster))]
-  await report(unlistedBackups(cluster))
   const own = all.filter(
     ({ manifest }) => manifest.restored && (!clusterId || manifest.clusterId === clusterId),
   )

@@ -17,8 +17,9 @@ import {
   utcMinute,
 } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
-import { allBackups, copiesElsewhere, unlistedBackups } from '../../etcd/backup/restic/copies.ts'
+import { allBackups, copiesElsewhere } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { oldBackupDirectory, unlistedBackups } from '../../etcd/backup/unlisted.ts'
 import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
 import { MANY_KEYS } from '../../etcd/cluster/large-reads.ts'
 import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
@@ -34,13 +35,15 @@ import { canBumpRevision, oldestVersionOn } from './version.ts'
 export async function listBackups({ cluster, report, table, suggest }: RestoreRun, latest?: Backup) {
   suggest([])
   const copies = await allBackups(cluster)
-  const unreachable = cluster.members
-    .filter(member => member.unreachable)
-    .map(({ name }) => warning(`${name} is unreachable, so its backups are not listed`))
+  const directory = await oldBackupDirectory(cluster)
+  const unlisted = [
+    directory && warning(directory.message, directory.details),
+    await unlistedBackups(cluster),
+  ]
   const { problem } = await copiesElsewhere(cluster)
   if (!copies.length && problem) throw problem
   if (!copies.length)
-    return report(warning(`No backup was found on the members or in ${otherPlaces(cluster)}`), unreachable)
+    return report(warning(`No backup was found on the members or in ${otherPlaces(cluster)}`), unlisted)
   const now = await currentContent(cluster)
   const state = await inspect(cluster)
   const isNew = reachable(state.members).some(member => !member.hasManagedUnit)
@@ -69,7 +72,7 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
   table({ columns, rows, optional: ['CLUSTER ID', 'SAVED', 'COMPARED TO NOW'] })
   const hasForgery = copies.some(backup => isAmbiguous(backup, copies))
   if (hasForgery) await report(warning('Different backups have the same name', { next: FORGED_COPY }))
-  await report(unreachable, unlistedBackups(cluster))
+  await report(unlisted)
   suggest(isNew ? restore('NAME', '--set-up') : [restore('NAME', '--keys', 'PREFIX'), restore('NAME')])
 }
 

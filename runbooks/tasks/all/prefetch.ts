@@ -8,6 +8,7 @@ import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { backupsOn } from '../../etcd/backup/manifest.ts'
 import { copyServiceResources, lastCopyOf, noCopyService } from '../../etcd/backup/restic/service.ts'
 import { noOldMetrics } from '../../etcd/backup/service.ts'
+import { otherDirectories } from '../../etcd/backup/unlisted.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
@@ -35,6 +36,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
     ...hostsOf(cluster).map(host => noAutomaticRestart(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
     ...members.map(readCopyService),
     ...members.map(noOldMetrics),
+    otherDirectories(cluster),
     missingCopyProgram(members),
     unownedCredentials(cluster),
     inspect(cluster).then(state =>

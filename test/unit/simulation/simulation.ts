@@ -153,6 +153,7 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     if (searched) return m.files.get(searched)?.text?.includes(part!) ? '' : undefined
     const own = more.output?.(m, about, self!)
     if (own !== undefined) return own
+    if (about.includes('for manifest in')) return ''
     if (about.startsWith('free_space'))
       return `Avail${`\n${Math.ceil((m.free ?? 1e12) / 1024)} 0 0 /`.repeat(5)}`
     const [, table, account] = /^getent (passwd|group) -- (\S+)/.exec(about) ?? []

@@ -1,16 +1,17 @@
-import { failed, type Problem, type Problems, toProblem, warning } from '../../../../lib/errors/problem.ts'
+import { failed, type Problem, toProblem } from '../../../../lib/errors/problem.ts'
 import type { FactCache } from '../../../../lib/steps/facts.ts'
-import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
+import type { Cluster } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import { type Backup, CHOOSE_BACKUP, LIST_BACKUPS, localBackups, memberBackups } from '../catalog.ts'
 import { receiveBackup } from '../fetch.ts'
-import { goodBackups, type Manifest, unreadBackups } from '../manifest.ts'
+import { goodBackups, type Manifest } from '../manifest.ts'
 import { restic, resticSnapshots } from './repository.ts'
 
 /** A backup in the repository that a member has read back. */
 type Copy = { resticId: string; manifest: Manifest }
-type Listing = { copies: Copy[]; problem?: Problem }
+/** `unverified` is the short ID of the newest upload, if it was not read back or its manifest is invalid. */
+type Listing = { copies: Copy[]; unverified?: string; problem?: Problem }
 
 /** The manifest is in a tag, as base64, so one request lists all copies. */
 const copiesIn = (cluster: Cluster, { id, tags }: { id: string; tags: string[] }): Copy[] =>
@@ -21,8 +22,9 @@ const copiesIn = (cluster: Cluster, { id, tags }: { id: string; tags: string[] }
 const list = async (cluster: Cluster): Promise<Listing> => {
   const { elsewhere } = cluster.backup
   try {
-    const found = elsewhere ? await resticSnapshots(cluster, elsewhere, 'verified') : []
-    return { copies: found.flatMap(one => copiesIn(cluster, one)) }
+    const found = elsewhere ? await resticSnapshots(cluster, elsewhere, 'verified', 'unverified') : []
+    const unverified = found[0] && !copiesIn(cluster, found[0]).length ? found[0].id.slice(0, 8) : undefined
+    return { copies: found.flatMap(one => copiesIn(cluster, one)), unverified }
   } catch (error) {
     return { copies: [], problem: toProblem(error) }
   }
@@ -42,19 +44,6 @@ export const allBackups = async (cluster: Cluster, withCopies = true): Promise<B
   ...localBackups(cluster).map(manifest => ({ manifest })),
   ...(withCopies ? (await copiesElsewhere(cluster)).copies : []),
 ]
-
-/** A warning for each place that `allBackups` cannot read. */
-export const unlistedBackups = (cluster: Cluster, withCopies = true): Problems => [
-  reachable(cluster.members).map(unreadBackups),
-  withCopies && unlistedCopies(cluster),
-]
-
-const unlistedCopies = async (cluster: Cluster): Promise<Problem | undefined> => {
-  const { problem } = await copiesElsewhere(cluster)
-  if (!problem) return
-  const { output, because = output, next } = problem.details
-  return warning(`${problem.message}, so the copies are left out`, { because, next })
-}
 
 /** The step that downloads a copy to `backup.fetchTo`, and verifies it. Other backups need no step. */
 export const fetchFromRepository = async (

@@ -141,10 +141,15 @@ export const createRepository = (settings: Elsewhere): Promise<void> =>
 
 type ResticSnapshot = { id: string; time: string; tags: string[] }
 
-/** The cluster's restic snapshots with this tag, the newest first. A missing repository has none. */
-export const resticSnapshots = async (cluster: ClusterSpec, settings: Elsewhere, tag: string) => {
+/** The cluster's restic snapshots with one of these tags, the newest first. A missing repository has none. */
+export const resticSnapshots = async (cluster: ClusterSpec, settings: Elsewhere, ...tags: string[]) => {
   if (!(await repositoryExists(settings))) return []
-  const words = ['snapshots', '--json', '--no-lock', `--tag=cluster=${cluster.name},${tag}`]
+  const words = [
+    'snapshots',
+    '--json',
+    '--no-lock',
+    ...tags.map(tag => `--tag=cluster=${cluster.name},${tag}`),
+  ]
   const found: ResticSnapshot[] = JSON.parse(await restic(settings, words, dataTimeout(cluster))) ?? []
   return found.sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
 }

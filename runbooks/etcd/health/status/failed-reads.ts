@@ -113,6 +113,7 @@ const neededReads = (cluster: Cluster): Record<string, string[]> => ({
   'removed-load-balancer': [paths.revokedFile, paths.balancerSsl.directory],
   'unlisted-user': [paths.pair('client').certificate],
   'no-backup': [paths.backupDirectory(cluster)],
+  'unlisted-backup': [paths.backupDirectory(cluster)],
   'old-backup': [paths.backupDirectory(cluster)],
   'no-copy': [paths.copyState],
   'old-copy': [paths.copyState],

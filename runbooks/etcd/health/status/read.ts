@@ -33,6 +33,7 @@ import { readCertificates } from './certificates.ts'
 import { readProtectedFiles } from './cis-benchmark.ts'
 import { machineFindings } from './machines.ts'
 import { portFindings } from './ports.ts'
+import { unlistedBackupFindings } from './unlisted-backups.ts'
 
 // Adds certificates, backups and load balancers to the diagnosis. All findings are plain functions of these readings.
 
@@ -125,6 +126,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     earlierBackups: memberBackups(state).then(all =>
       all.filter(({ manifest }) => Date.parse(manifest.at) < now.getTime() - 60_000),
     ),
+    unlistedBackups: unlistedBackupFindings(state),
     machines: machineFindings(state),
     move: unfinishedMove(state),
     formerMembers: formerMembers(state),

@@ -94,6 +94,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...failedReads(cluster),
     ...first,
     ...each(members, fullDisk),
+    ...cluster.unlistedBackups,
     ...raised.filter(isFirst),
     ...cluster.machines,
     ...memberFindings(cluster).filter(finding => !isRepeated(finding)),

@@ -23,7 +23,7 @@ const OWN_PATHS = [
   /^file /, // the target of a link
   /^text .*(etcd\.yaml|etcd\.yml|\/etcd\.service|\.restoring|\/fstab|profile\.d\/etcd\.sh)$/,
   /^unit etcd.service/,
-  /^output (describe_process|readlink -f|find_etcd(_data|ctl)|manual_mounts|has_raft_snapshot|sed .*TEXTFILES)/,
+  /^output (describe_process|readlink -f|find_etcd(_data|ctl)|manual_mounts|has_raft_snapshot|sed .*(TEXTFILES|DIRECTORY))/,
 ]
 
 /** Answers that are copied as a whole: to a file of the same host, or to a local file with a fixed name. */

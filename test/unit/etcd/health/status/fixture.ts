@@ -109,6 +109,7 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
     users_and_roles: 'complete',
     ...etcdOutputs(host.name.slice(-1), own),
     ...own.outputs,
+    'for file in *.db': '',
   }
   return (query: string) => {
     if (query === 'clock') return { offsetMs: own.skew ?? 0, uncertaintyMs: 0 }
