@@ -29,11 +29,17 @@ export const revokedButInUse = async (host: Host): Promise<Problem | undefined> 
   })
 }
 
+const crlAsBase64 = (host: Host) => host.output(sh`base64 -w 0 ${revokedFile}`)
+
 /** The serial numbers in a member's CRL. Undefined for a missing or corrupt CRL. */
 const readCrl = async (host: Host) => {
-  const text = await host.output(sh`base64 -w 0 ${revokedFile}`)
+  const text = await crlAsBase64(host)
   return text === undefined ? undefined : attempt(() => decodeCrl(Buffer.from(text, 'base64')))
 }
+
+/** Whether a member has a CRL that cannot be parsed. */
+export const hasDamagedCrl = async (host: Host): Promise<boolean> =>
+  (await crlAsBase64(host)) !== undefined && !(await readCrl(host))
 
 /** The serial numbers in each CRL that can be read. */
 export const readCrls = async ({ members }: Pick<Cluster, 'members'>) =>

@@ -10,7 +10,7 @@ import { managedDirectory } from '../inventory/managed-directory.ts'
 import * as paths from '../inventory/paths.ts'
 import { type CaKind, caPaths, hasProvidedCertificates, isManagedCa, trustBundle } from './ca.ts'
 import { hasNextCa } from './ca-lifecycle.ts'
-import { pemOf, readableCertificates, splitPem } from './certificate.ts'
+import { inspectCertificate, pemOf, readableCertificates, splitPem } from './certificate.ts'
 import { readProvidedCertificates } from './provided.ts'
 
 /** The CAs that hosts should trust, as PEM. Reads no private key. */
@@ -42,6 +42,13 @@ export const readCaFiles = (host: Host) =>
 /** Whether a host trusts a CA that the inventory no longer has. Without `kind`, both kinds count. */
 export const hasOldCa = async (host: Host, kind?: CaKind): Promise<boolean> =>
   (await readCaFiles(host)).some(one => one.old.length > 0 && (!kind || one.kind === kind))
+
+/** Whether a CA file has an expired CA, and besides it at most its successor. */
+export const hasExpiredCa = async (host: Host): Promise<boolean> =>
+  (await readCaFiles(host)).some(({ found }) => {
+    const valid = found.filter(ca => inspectCertificate(ca)!.notAfter > new Date())
+    return valid.length < found.length && valid.length < 2
+  })
 
 /** The CA files of a host. With `keepOld`, CAs are only added. */
 export const trustedCas = async (host: Host, { keepOld }: { keepOld: boolean }): Promise<Resource[]> => [

@@ -4,6 +4,7 @@ import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { type Member, tlsPhaseFor } from '../cluster/state.ts'
 import { dataDirectory, ETCD_USER, UNIT, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
+import { installCertificates } from './start-checks.ts'
 
 /** What a member needs before it can start, and the runbook that provides it. */
 export const missingPrerequisite = async (
@@ -52,6 +53,6 @@ export const missingCertificates = async (
   return refused(`${first.name} has no certificates yet`, {
     kind: NOT_SET_UP,
     because: 'the cluster uses TLS',
-    next: ['issue them, then run the same command again:', runbookCommand('05-pki')],
+    next: ['issue them, then run the same command again:', installCertificates(first)],
   })
 }

@@ -5,7 +5,6 @@ import {
   refused,
   runbookCommand,
 } from '../../../lib/errors/problem.ts'
-import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -18,25 +17,20 @@ import { commits, corruptAlarm, hasLeader, isStalled } from '../cluster/writes.t
 import { mustBeReplaced } from '../health/data.ts'
 import { rejectsEtcdctl } from '../health/etcdctl-faults.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
-import { clientCaFile, pair, peerCaFile, revokedFile } from '../inventory/paths.ts'
-import { readableCertificates } from '../pki/certificate.ts'
-import { isIntact } from '../pki/host-certificates.ts'
-import { faultsOf } from '../pki/validity.ts'
+import { cannotStart } from './start-checks.ts'
 
 const STATUS = runbookCommand('status')
 
 /** The cluster needs this member, or the member would not start again. */
-export const cannotRestart = (member: Member, allowDowntime = false): Promise<Problem | undefined> => {
-  const usesTls = (member.tlsPhase ?? 'plain') !== 'plain'
-  return firstFailure(
+export const cannotRestart = (member: Member, allowDowntime = false): Promise<Problem | undefined> =>
+  firstFailure(
     quorumWouldBeLost(member, allowDowntime),
     member.status && hungDisk(member),
     (member.status ?? member.isActive) && corruptAlarm(member.cluster, `Not restarting ${member.name}`),
     missingBinary(member),
-    usesTls && [missingRevocationList(member), unusableCertificate(member)],
+    wouldNotStart(member),
     mustBeReplaced(member),
   )
-}
 
 /** Seconds. An election starts within two election timeouts, and a split vote repeats it (Raft paper, section 5.2). */
 const electionTime = (member: Member) => Math.ceil(5 * electionTimeout(member))
@@ -155,44 +149,16 @@ const missingBinary = (member: Member) => {
   })
 }
 
-const missingRevocationList = async (member: Member) => {
-  if (!member.settings?.['client-crl-file'] || (await member.file(revokedFile))) return
-  return notRestarting(member, 'its list of revoked certificates is missing', {
-    because: 'without this list, etcd refuses all clients',
-    next: runbookCommand('05-pki'),
+const wouldNotStart = async (member: Member) => {
+  const problem = await cannotStart(member)
+  if (!problem) return
+  const { because, next } = problem.details
+  const withNewCa = 'If 05-pki printed this error, first run it without the new CA in the inventory'
+  return notRestarting(member, problem.message, {
+    because,
+    next: [next, problem.kind === 'certificate' && withNewCa],
   })
 }
-
-const unusablePair = async (host: Host, name: 'server' | 'peer', now: Date) => {
-  const { certificate, cas, intact } = await gather({
-    certificate: host.text(pair(name).certificate),
-    cas: host.text(name === 'server' ? clientCaFile : peerCaFile),
-    intact: isIntact(host, pair(name).directory),
-  })
-  if (certificate === undefined) return
-  const [fault] = faultsOf(readableCertificates(certificate), {
-    cas: readableCertificates(cas ?? ''),
-    purposes: [],
-    now,
-  })
-  if (!fault && intact) return
-  return notRestarting(
-    host,
-    `its ${name} certificate ${fault?.what ?? 'or key was changed after the installation'}`,
-    {
-      because: fault?.because ?? 'etcd does not start if a certificate and its key do not match',
-      next: [
-        'reissue the certificate:',
-        runbookCommand('05-pki'),
-        'If 05-pki printed this error, first run it without the new CA in the inventory',
-      ],
-    },
-  )
-}
-
-/** The installed server or peer certificate is expired, damaged, or not signed by an installed CA. */
-export const unusableCertificate = (host: Host, now = new Date()): Promise<Problem | undefined> =>
-  firstFailure(unusablePair(host, 'server', now), unusablePair(host, 'peer', now))
 
 /** A restarted member can answer clients before it is connected to all peers. The next restart would then lose quorum. */
 export const notConnected = (member: Member): Problem | undefined => {

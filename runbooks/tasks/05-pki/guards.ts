@@ -1,9 +1,24 @@
+import { firstFailure } from '../../../lib/errors/problem.ts'
+import { reachable } from '../../../lib/steps/host.ts'
+import { type Member, membersOf } from '../../etcd/cluster/state.ts'
+import { hasUnfinishedRestore } from '../../etcd/cluster/unfinished-operation.ts'
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 import {
   beforeOtherRepairs,
   GUARDS_SKIPPED_WITHOUT_QUORUM,
   repairsEtcdctl,
 } from '../../etcd/launcher/exceptions.ts'
+import { missingCertificates } from '../../etcd/service/prerequisites.ts'
+import { unusableCertificate, unusablePair, unusableRevocationList } from '../../etcd/service/start-checks.ts'
+
+/** A new machine does not count, because 09-restore --set-up prepares it. */
+const unusableFile = (member: Member) =>
+  member.hasManagedUnit && [
+    missingCertificates([member]),
+    unusableCertificate(member),
+    unusablePair(member, 'client'),
+    unusableRevocationList(member),
+  ]
 
 /** The guards that 05-pki leaves out. */
 export const SKIPPED_GUARDS: Exception<'fetch' | 'accept-record'>[] = [
@@ -13,5 +28,15 @@ export const SKIPPED_GUARDS: Exception<'fetch' | 'accept-record'>[] = [
     reason: 'It updates `pki/`, and changes no host.',
   },
   { ...GUARDS_SKIPPED_WITHOUT_QUORUM, guards: ['split-cluster', 'pending-upgrade'] },
+  {
+    guards: ['unfinished-run'],
+    when: {
+      text: 'in an unfinished restore, if a TLS file is unusable',
+      holds: async (state, { members }) =>
+        hasUnfinishedRestore(state) &&
+        Boolean(await firstFailure(reachable(membersOf(state, members)).map(unusableFile))),
+    },
+    reason: 'The restore cannot resume without that file.',
+  },
   beforeOtherRepairs(repairsEtcdctl('a certificate', 'certificate', 'provided'), 'pending-upgrade'),
 ]

@@ -6,7 +6,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { hostsOf } from '../../../lib/steps/spec.ts'
 import { names } from '../../../lib/util/text.ts'
 import { haproxyService, haproxySettings } from '../../07-haproxy.ts'
-import { inspectMember } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { balancerSsl } from '../../etcd/inventory/paths.ts'
 import { requireGuards } from '../../etcd/launcher/exceptions.ts'
 import { hasHaproxy } from '../../etcd/network/haproxy.ts'
@@ -22,9 +22,16 @@ import {
   wantedCas,
 } from '../../etcd/pki/trusted-cas.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
-import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
+import { unusableCertificate } from '../../etcd/service/start-checks.ts'
 
 // Changes which CAs the hosts trust. etcd must restart for that, and HAProxy must reload.
+
+/** A restore can need new certificates first. While no member serves, HAProxy sees no member with any certificate. */
+const reloadHaproxy: Service = {
+  ...haproxyService,
+  unavailable: async host =>
+    serving(await inspect(host.cluster)).length > 0 && haproxyService.unavailable?.(host),
+}
 
 export async function addCasToMembers(run: Run, members: Host[]) {
   const caFiles = (host: Host) => trustedCas(host, { keepOld: true })
@@ -57,7 +64,7 @@ export function addCaToLoadBalancers({ loadBalancers, rolling }: Run) {
     loadBalancers,
     host => trustedCas(host, { keepOld: true }),
     {
-      ...haproxyService,
+      ...reloadHaproxy,
       files: [...haproxyService.files, balancerSsl.ca],
       // HAProxy cannot reload while its certificate is missing.
       isRunning: async host =>
@@ -73,7 +80,7 @@ export async function removeOldCas(run: Run, withOldCa: Host[]) {
 
   // A running HAProxy may still present a certificate from the old CA.
   const withHaproxy = await hostsWhere(run.loadBalancers, hasHaproxy)
-  await rolling('Load the new certificate into HAProxy', withHaproxy, haproxySettings, haproxyService)
+  await rolling('Load the new certificate into HAProxy', withHaproxy, haproxySettings, reloadHaproxy)
 
   // So may the hosts outside --limit.
   if (run.hosts.length < hostsOf(cluster).length)

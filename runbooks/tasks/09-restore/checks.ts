@@ -1,19 +1,31 @@
 import { failed, firstFailure, NO_CHANGE, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable, timedOut } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { dataIsMountPoint } from '../../etcd/cluster/disk-space.ts'
 import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
-import type { NewCluster } from '../../etcd/cluster/marker.ts'
+import { markerOf, type NewCluster } from '../../etcd/cluster/marker.ts'
 import { otherPort, USES } from '../../etcd/cluster/pending-ports.ts'
-import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMembers, type Member, quorum, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { hasUnfinishedRestore, resumeCommand } from '../../etcd/cluster/unfinished-operation.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
 import { keptVersion } from '../../etcd/health/minor-version.ts'
+import { clockSkew } from '../../etcd/health/preflight/clock.ts'
+import { cannotListen } from '../../etcd/health/preflight/network.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { commandTimeoutFlag, dataTimeout } from '../../etcd/inventory/data-timeout.ts'
+import { configFile } from '../../etcd/inventory/paths.ts'
 import { missingCertificates, missingPrerequisite } from '../../etcd/service/prerequisites.ts'
+import {
+  cannotStart,
+  installCertificates,
+  unreadableFile,
+  unusableCertificate,
+  unusablePair,
+} from '../../etcd/service/start-checks.ts'
 import { neededBump } from './new-cluster.ts'
 import { includedMembers, type RestoreRun, restoreCommand, wantsLatest } from './options.ts'
 import { membersIn, notYet, peersOf, type RestoreMarker } from './progress.ts'
@@ -29,14 +41,17 @@ export const cannotRestore = async (run: RestoreRun) => {
       next: `remove ${skipped.name} from --without. If the machine is broken, switch it off instead`,
     })
   const members = await inspectMembers(includedMembers(run))
+  const toStart = members.filter(member => !(member.status && markerOf(member)?.stage === 'exchanged'))
   return firstFailure(
     members.map(member => replacedDuringRestore(run, member)),
     wouldChangePort(members),
-    members.map(cannotStart),
+    members.map(notSetUp),
     members.map(dataIsMountPoint),
     missingCertificates(members),
+    toStart.map(wouldNotServe),
+    conflictingSettings(toStart),
     members.map(member =>
-      uncoveredAddress(member, ['reissue it, then run the same command again:', runbookCommand('05-pki')]),
+      uncoveredAddress(member, ['reissue it, then run the same command again:', installCertificates(member)]),
     ),
   )
 }
@@ -63,7 +78,7 @@ const replacedDuringRestore = (run: RestoreRun, { name, cluster, hasData, hasMan
     next: ['set it up and resume the restore:', restoreCommand(run, ['--set-up'])],
   })
 
-const cannotStart = async (member: Member) => {
+const notSetUp = async (member: Member) => {
   const missing = await missingPrerequisite(member)
   const { path } = await installedEtcd(member)
   const program = await member.file(path)
@@ -86,6 +101,44 @@ const cannotStart = async (member: Member) => {
     return refused(`The unit on ${member.name} starts ${path}, which does not exist`, {
       next: ownVersion ?? runbookCommand('02-unit'),
     })
+}
+
+/** A restart risks one member, and is rolled back. A restore stops all members, so it checks more. */
+const wouldNotServe = async (member: Member) => {
+  const phase = tlsPhaseFor(member)
+  const problem = await firstFailure(
+    cannotStart(member, phase),
+    phase !== 'plain' && [unusablePair(member, 'client'), clockOutsideValidity(member)],
+    member.style === 'file' && unreadableFile(member, [configFile]),
+    brokenProgram(member),
+    cannotListen(member),
+  )
+  if (!problem) return
+  const { because, next } = problem.details
+  return refused(`${member.name} is not ready for a restore: ${problem.message}`, {
+    because,
+    next: [next, 'Then run the restore again'],
+  })
+}
+
+/** A machine that was set back can have a time at which its certificates are not valid. */
+const clockOutsideValidity = async (member: Member) => {
+  const { offsetMs } = await member.clock()
+  return (await unusableCertificate(member, new Date(Date.now() + offsetMs))) && clockSkew(member)
+}
+
+const brokenProgram = async (member: Member) => {
+  const { path, version } = await installedEtcd(member)
+  // A shell runs an empty file without an error.
+  const test = sh`${path} --version 2>/dev/null | grep -q '^etcd Version' || echo broken`
+  if ((await member.output(test)) !== 'broken') return
+  return refused(`${path} does not run`, {
+    because: 'the file is damaged, or its disk is mounted noexec',
+    next: [
+      version !== member.cluster.etcd.version && `set etcd.version to ${version} in the inventory, then:`,
+      runbookCommand('01-install', '--limit', member.name),
+    ],
+  })
 }
 
 /** An interrupted restore resumes only with its own snapshot, and with a majority of its members. */

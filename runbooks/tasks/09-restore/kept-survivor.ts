@@ -1,10 +1,11 @@
-import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import { except, type Host, onAll } from '../../../lib/steps/host.ts'
 import { hasWritesOf } from '../../etcd/cluster/data-comparison.ts'
 import { hasQuorum } from '../../etcd/cluster/quorum.ts'
 import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
 import { survivorsOf } from '../../etcd/health/data.ts'
 import { stopMember } from '../../etcd/service/replace-data.ts'
+import { cannotRestore } from './checks.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
 import { QUICK } from './staging.ts'
 
@@ -28,6 +29,7 @@ export async function cannotKeep({ cluster, options }: RestoreRun) {
 
 /** They stop first, because their leader could overwrite the chosen data. */
 export async function stopOtherMembers(run: RestoreRun) {
+  if (!run.options.dryRun) await stopIf(cannotRestore(run))
   const others = (await inspectMembers(includedMembers(run))).filter(
     ({ name, service }) => name !== run.options.own.get('keep') && service.ActiveState !== 'inactive',
   )

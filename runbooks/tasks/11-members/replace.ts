@@ -35,7 +35,7 @@ import { outdatedPki } from '../../etcd/pki/old-directory.ts'
 import { revocationList } from '../../etcd/pki/revocation.ts'
 import { readCaFiles, signingCaNotLoaded } from '../../etcd/pki/trusted-cas.ts'
 import { oldDataPath } from '../../etcd/service/replace-data.ts'
-import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
+import { unusableCertificate } from '../../etcd/service/start-checks.ts'
 import { servingPeers } from './joining.ts'
 
 // --replace relies on no file of the replaced member. These steps make its machine ready for the usual join.

@@ -26,6 +26,7 @@ const READERS = [
   /ip -o (addr show|neigh show|route get)|firewall-cmd --state|nft list|ufw show/,
   /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
   /restic version$/,
+  /setpriv( --\S+)+ (true|test)/,
   /dd(?!.* of=)/,
   /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url$)|unshare --\w+ true$/,
   // The paths of etcd and of the firewall program.

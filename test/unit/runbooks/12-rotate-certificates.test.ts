@@ -140,6 +140,24 @@ test('after the CAs have expired, a majority restarts at the same time', async t
   assert.equal(await w.run(pki), 0)
 })
 
+test('without a running majority, expired CAs are replaced without a wait for quorum', async t => {
+  // Without quorum, a restarted unit does not become active.
+  const { w, demo } = await runningCluster({
+    functions: {
+      'systemctl restart etcd.service': m => void Object.assign(m, { runs: false }),
+      wait_joined: () => 'no quorum',
+    },
+  })
+  for (const [at, machine] of [...w.machines.values()].entries()) {
+    machine.files.get(startedLink)!.modified = -1
+    machine.runs = at === 0
+  }
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + (demo.pki.caDays + 1) * DAY })
+  await w.run(rotate)
+  assert.match(w.asked[0]!, /stays without quorum/)
+  assert.equal(onEtcd1(w, peerCaFile).length, 1)
+})
+
 test('--ca refuses an external CA and an unknown name', async () => {
   const { w, demo } = emptyCluster()
   const { certificate, key } = (await ensureCa(demo, 'client', new Date())).files

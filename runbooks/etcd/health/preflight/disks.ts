@@ -53,6 +53,12 @@ const volumeProblems = async (host: Host) => {
   })
 }
 
+/** The disk of a member's data or write-ahead log is read-only. */
+export const readOnlyData = async (member: Host): Promise<Problems[]> =>
+  (await volumesOf(member, directoriesOf(member).filter(isData))).map(volume =>
+    wrongMountOptions(member, volume),
+  )
+
 const wrongMountOptions = (host: Host, { content, mountPoint, options }: Volume) => {
   const remount = (option: string) => onHost(host, `mount -o remount,${option} ${quote(mountPoint)}`)
   if (options.includes('ro'))

@@ -12,14 +12,20 @@ export const serviceProblems = (host: Host): Problems => [
   isMember(host) && noUserNamespaces(host),
 ]
 
+/** systemd cannot start etcd now. */
+export const systemdCannotStart = (member: Host): Problems => [
+  maskedUnits(member, [paths.UNIT]),
+  noRequiredNamespaces(member, { onlyNow: true }),
+]
+
 const unitsOf = ({ role, cluster }: Host) => [
   ...(role === 'member' ? [paths.UNIT, paths.backupService, paths.backupTimer] : [paths.haproxyUnit]),
   ...(role === 'loadBalancer' && cluster.virtualAddress ? [paths.keepalivedUnit] : []),
   ...(cluster.firewall.tool === 'off' ? [] : [paths.firewallUnit]),
 ]
 
-const maskedUnits = (host: Host) =>
-  unitsOf(host).map(async name => {
+const maskedUnits = (host: Host, units = unitsOf(host)) =>
+  units.map(async name => {
     const { LoadState, UnitFileState } = await host.unit(name)
     if (LoadState !== 'masked') return
     const runtime = UnitFileState === 'masked-runtime' ? ' --runtime' : ''
@@ -32,10 +38,10 @@ const maskedUnits = (host: Host) =>
 const SYSCTL_FOLDERS = '/etc/sysctl.d /run/sysctl.d /usr/lib/sysctl.d'
 const DISABLED = { now: 'are disabled', boot: 'will be disabled at the next boot' }
 
-const noRequiredNamespaces = (host: Host) =>
+const noRequiredNamespaces = (host: Host, { onlyNow = false } = {}) =>
   (['mnt', 'uts'] as const).map(async type => {
     const when = await namespacesDisabled(host, type)
-    if (!when) return
+    if (!when || (onlyNow && when !== 'now')) return
     const setting = `max_${type}_namespaces`
     const next = {
       now: [

@@ -116,19 +116,20 @@ for (const [name, change, expected] of unchanged)
   })
 
 test('a restore onto other machines, and the removal of a member, hand out the new endpoints', async () => {
-  const { pki, inventory } = emptyCluster().demo
+  const { pki: own, inventory } = emptyCluster().demo
   for (const isRestore of [true, false]) {
-    const w = restorable(3, demo => Object.assign(demo, { pki, inventory, access: CLIENTS }))
+    const w = restorable(3, demo => Object.assign(demo, { pki: own, inventory, access: CLIENTS }))
     const { cluster } = w
     const smaller = { ...cluster, members: cluster.members.slice(0, 2) }
     await ensureCa(cluster, 'client', new Date())
+    if (isRestore) await w.run(pki, [], { ...cluster, access: undefined, loadBalancers: [] })
     await w.run(writeFolders, [], isRestore ? smaller : cluster)
     await (isRestore ? w.restore(['--snapshot', snapshotOf(0).path]) : w.join(smaller, ['--clients-updated']))
     const text = warnings(w)
     assert.deepEqual(named(text), EVERY_CLIENT)
     assert.match(text, /etcd3.hosts.*Restart kube-apiserver.*kubeadm-config/s)
     assert.equal(
-      readFileSync(`${pki.directory}/access/pg-main/patroni.yml`, 'utf8').includes('10.0.0.13'),
+      readFileSync(`${own.directory}/access/pg-main/patroni.yml`, 'utf8').includes('10.0.0.13'),
       isRestore,
     )
   }

@@ -4,11 +4,8 @@ import { names } from '../../../../lib/util/text.ts'
 import { clientCaFile, pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { leaderLast, transferLeadership } from '../../../../runbooks/etcd/service/restart.ts'
-import {
-  notConnected,
-  quorumWouldBeLost,
-  unusableCertificate,
-} from '../../../../runbooks/etcd/service/restart-checks.ts'
+import { notConnected, quorumWouldBeLost } from '../../../../runbooks/etcd/service/restart-checks.ts'
+import { unusableCertificate } from '../../../../runbooks/etcd/service/start-checks.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, listOf, serving } from '../../simulation/fake-members.ts'

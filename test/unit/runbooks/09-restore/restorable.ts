@@ -13,6 +13,7 @@ import type { Machine } from '../../simulation/machine.ts'
 import { type More, simulate } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { dataFunctions, entry, has, rename } from './data-functions.ts'
+import { TLS_ANSWERS } from './tls-answers.ts'
 
 const onlyMembers: typeof memberBook = {
   ...memberBook,
@@ -228,8 +229,15 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
         ].join('\n')
       : 'none'
 
+  // Only a restore sees the placeholders of `furnish` as valid certificates. Other runbooks would need their CA in pki/.
+  let isRestore = false
+  const tlsAnswer = (host: HostSpec, query: string): unknown => {
+    const isPlaceholder = machineOf(host)?.files.get(paths.pair('server').certificate)?.text === 'x'
+    return isRestore && isPlaceholder ? TLS_ANSWERS[query] : undefined
+  }
+
   const w = simulate(demo, {
-    query: more.query,
+    query: (host, query) => more.query?.(host, query) ?? tlsAnswer(host, query),
     functions: { ...functions, ...more.functions },
     output: (m, script, host) => {
       const staged = (name: string) => m.files.get(`${paths.restoreStaging(demo, host)}/${name}`)?.text
@@ -257,6 +265,12 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       return more.output?.(m, script, host)
     },
   })
+
+  const { run } = w
+  w.run = (books, ...rest) => {
+    isRestore = Object(books).name === book.name
+    return run(books, ...rest)
+  }
 
   const furnish = (host: HostSpec, runs: boolean) => {
     const { name } = host

@@ -1,4 +1,6 @@
+import { mock } from 'node:test'
 import { HEADER, sha256 } from '../../../../lib/resources/files.ts'
+import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import remove from '../../../../runbooks/19-remove.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
@@ -10,7 +12,7 @@ import {
 } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { withoutTls } from '../../etcd/network/fixture.ts'
-import { authority } from '../../etcd/pki/fixtures.ts'
+import { authority, DAY } from '../../etcd/pki/fixtures.ts'
 import type { Hosts } from '../../simulation/simulation.ts'
 import { rename } from '../09-restore/data-functions.ts'
 import { restorable } from '../09-restore/restorable.ts'
@@ -76,6 +78,31 @@ const trustsOldCa: Cause = async w => {
     file.text += pem.replaceAll('\r', '')
     file.sha256 = sha256(file.text!)
   }
+}
+
+const stoppedByRestore: Cause = w => {
+  stop(w)
+  const newCluster = {
+    sha256: 'a'.repeat(64),
+    token: 'a',
+    bump: 1,
+    initialCluster: 'etcd1=https://10.0.0.11:2380',
+  }
+  const marker = {
+    format: 1,
+    again: '09-restore.ts',
+    stage: 'exchanged',
+    timestamp: '20261121T100000Z',
+    newCluster,
+  }
+  for (const host of w.demo.members)
+    w.write(host.name, paths.operationMarker(w.demo, host), JSON.stringify(marker))
+}
+const STILL_REFUSED: Row = {
+  claim: 'good certificates allow nothing',
+  given: after(stoppedByRestore),
+  changesOnly: [],
+  thenRefuses: /09-restore is not finished/,
 }
 
 const RECORDS = /^etcd\d \S+member-serials$/
@@ -155,6 +182,14 @@ export const ROWS: Record<string, Row[]> = {
       changesOnly: [/^etcd3 (user|group|.etc.etcd($|.ssl))/, RECORDS],
     },
   ],
+  '05-pki in an unfinished restore, if a TLS file is unusable': [
+    {
+      claim: 'it reissues that certificate, and starts no member',
+      given: after(stoppedByRestore, w => w.write('etcd2', paths.pair('peer').certificate, '')),
+      changesOnly: [/^etcd2 .etc.etcd.ssl.peer\//, RECORDS],
+    },
+    STILL_REFUSED,
+  ],
   '05-pki if etcdctl fails because of a certificate': [
     {
       claim: 'it reissues that certificate, and leaves an interrupted restore as it is',
@@ -211,6 +246,22 @@ export const ROWS: Record<string, Row[]> = {
       changesOnly: [],
       thenRefuses: /etcd2 runs, but/,
     },
+  ],
+  '12-rotate-certificates in an unfinished restore, if a CA has expired': [
+    {
+      claim: 'it replaces the CAs and the certificates, and starts no member',
+      given: async () => {
+        const { w, inventory } = await after(stoppedByRestore)()
+        w.answers['lb1 output haproxy_backends'] = ALL.map(name => `${name} DOWN`).join('\n')
+        const run = () => {
+          mock.timers.enable({ apis: ['Date'], now: Date.now() + (inventory.pki.caDays + 1) * DAY })
+          return w.run(rotate).finally(() => mock.timers.reset())
+        }
+        return { w, inventory, run }
+      },
+      changesOnly: [/^etcd\d .etc.etcd.ssl\//, /^lb1 .etc.haproxy\//],
+    },
+    STILL_REFUSED,
   ],
   '14-maintenance during a NOSPACE alarm': [
     {
