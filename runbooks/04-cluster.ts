@@ -31,6 +31,7 @@ import { sh } from '../lib/steps/script.ts'
 import { etcdUnit } from './02-unit.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
+import { lostSettingsFile } from './etcd/cluster/lost-settings.ts'
 import { readQuorum } from './etcd/cluster/quorum.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member, tlsPhaseFor } from './etcd/cluster/state.ts'
@@ -97,13 +98,16 @@ export default runbook(
     await ensure('Write the settings of stopped members', await membersToStart(run), async member =>
       (await isRunning(member)) ? [] : settings(member),
     )
+    // etcdctl and a rollback need the settings of a running member. Only a restart then verifies them.
+    const withoutSettings = await hostsWhere(wasRunning, host => inspectMember(host).then(lostSettingsFile))
+    await ensure('Write the deleted settings of running members', withoutSettings, settings)
     await startMembers(run)
     await finishBootstrap(run)
 
     // 4. Running members restart one at a time, if their settings differ. etcdService keeps quorum, drains each
     // member in HAProxy, and restarts the leader last.
     const running = await hostsWhere(members, async host => wasRunning.includes(host) || isRunning(host))
-    const mustRestart = options.own.has('restart') ? wasRunning : []
+    const mustRestart = options.own.has('restart') ? wasRunning : withoutSettings
     await checkVersions(run)
     await guardRunningMembers(run, running, settings, mustRestart)
     // A member that has crashed during this run counts as running, so that it also restarts with the new settings.

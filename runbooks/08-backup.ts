@@ -43,7 +43,7 @@ import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { readProvidedCertificates } from './etcd/pki/provided.ts'
 import { wouldBreakPrograms } from './etcd/service/pending-endpoints.ts'
-import { checkBackups } from './tasks/08-backup/checks.ts'
+import { checkBackups, formerDirectory } from './tasks/08-backup/checks.ts'
 import { backUpDespiteGuards } from './tasks/08-backup/emergency.ts'
 import { SKIPPED_GUARDS } from './tasks/08-backup/guards.ts'
 import { copyElsewhere, removeCopyService } from './tasks/08-backup/restic.ts'
@@ -63,6 +63,7 @@ export default runbook(
     ],
     next: ({ own }) => [runbookCommand('status'), !own.has('now') && runbookCommand('08-backup', '--now')],
     exceptions: SKIPPED_GUARDS,
+    guardWhenIncluded: formerDirectory,
     guardWhenRunDirectly: wouldBreakPrograms,
     prepare: cluster => {
       // Provided certificates decide which address the backup program connects to.

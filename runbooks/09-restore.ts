@@ -85,7 +85,7 @@ export default runbook(
       'database NAME:FILE': 'take the keys from renamed data on this member',
       rehearse: 'test and time a restore, and change nothing',
       'from-survivor': 'restore the newest data after quorum is lost for good',
-      'keep NAME': 'with --from-survivor, restore the data of this member',
+      'keep NAME': 'with --from-survivor, use only these members (NAME,…)',
       'without NAME': 'leave out these unreachable members (NAME,…)',
       'set-up': 'first install etcd on new machines',
       plaintext: 'start new machines without TLS',

@@ -53,7 +53,7 @@ export default runbook(
             const faults = await etcdctlFaults(members)
             return (
               faults.length > 0 &&
-              faults.every(({ cause }) => ['binary', 'settings', 'certificate'].includes(cause))
+              faults.every(({ cause }) => ['binary', 'settings', 'deleted', 'certificate'].includes(cause))
             )
           },
         },

@@ -57,15 +57,10 @@ is_stalled() { ! ctl etcd1 endpoint health; }
   has_all_keys
 }
 
-@test 'all running members have lost their settings, and the restore keeps all keys' {
+@test 'all running members have lost their settings, and get them back without an outage' {
   each rm /etc/etcd/etcd.yaml
   run -1 runbook status
-  follow 'ssh .* restart '
-  for host in etcd1 etcd2 etcd3; do
-    eventually 30 on "$host" sh -c 'systemctl show -p NRestarts etcd | grep -v =0'
-  done
-  run runbook status
-  [[ $output == *09-restore.ts*--from-survivor* ]]
-  runbook 09-restore --from-survivor --yes --confirm-cluster "$LAB"
+  [[ $output == *04-cluster.ts* ]]
+  runbook 04-cluster --yes
   has_all_keys
 }

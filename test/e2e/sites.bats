@@ -34,14 +34,13 @@ value() { ctl "$1" get "$2" --print-value-only; }
   ctl etcd3 put /after yes
 }
 
-@test 'the large site comes back, and the advice keeps the writes of the small site' {
+@test 'the large site comes back, and one choice keeps the writes of the small site' {
   fault heal etcd1
   fault heal etcd2
   eventually 60 ctl etcd1 put /stale yes
   run -1 runbook status
-  [[ $output == *'2 different clusters'*'last restore'* ]]
-  follow 'ssh .*systemctl stop etcd'
-  runbook 11-members --yes
+  [[ $output == *'2 different clusters'*'must choose'*'--keep etcd3'* ]]
+  runbook 09-restore --from-survivor --keep etcd3 --confirm-cluster "$LAB"
   [ "$(value etcd1 /before) $(value etcd2 /after) $(value etcd1 /stale)" = 'yes yes ' ]
   run -0 runbook status
 }

@@ -6,6 +6,7 @@ import { asName } from '../../../lib/steps/answers.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
 import { linesOf, listed } from '../../../lib/util/text.ts'
+import { UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { backupDirectory } from '../inventory/paths.ts'
 import { localManifest } from './catalog.ts'
 import { goodBackups, listManifests, type Manifest, newestBackupOf, newestFirst } from './manifest.ts'
@@ -113,7 +114,10 @@ export const oldBackupDirectory = async (cluster: Cluster): Promise<Problem | un
   const message = `${host.name} saves its backups in ${installed}, but the inventory has backup.directory: ${cluster.backup.directory}`
   return (newer ? refused : warning)(message, {
     because: newer && `the newer backup ${newer.newest!.file} would be left out`,
-    next: `get the current inventory, or set backup.directory to ${installed}. Then run the same command again`,
+    next: [
+      UPDATE_INVENTORY,
+      `Otherwise set backup.directory to ${installed}. Then run the same command again`,
+    ],
   })
 }
 

@@ -43,14 +43,17 @@ export const loadedRevision = async ({ status, output, cluster }: Member): Promi
   return status?.revision || Number(await output(read)) || undefined
 }
 
-/** The member has a revision that the cluster of `keeper` has not reached. */
-export const isAheadOf = async (keeper: Member, member: Member): Promise<boolean> => {
-  const revision = (member.hasProcess && (await loadedRevision(member))) || 0
+/** The cluster of `keeper` has not reached this revision, which was read earlier. */
+export const lacksRevision = async (keeper: Member, revision: number): Promise<boolean> => {
   if (!(revision > keeper.status!.revision)) return false
   // Members are not read at the same instant. But a later linearizable read sees every committed revision.
   const reply = await keeper.output(sh`${keeper.etcdctl} get health --keys-only -w json`)
   return Number(field('revision')(reply)) < revision
 }
+
+/** The member has a revision that the cluster of `keeper` has not reached. */
+export const isAheadOf = async (keeper: Member, member: Member): Promise<boolean> =>
+  lacksRevision(keeper, (member.hasProcess && (await loadedRevision(member))) || 0)
 
 /**
  * Compares a member with `keeper`, a serving member of the cluster that stays. An empty member has no writes to lose.

@@ -4,13 +4,14 @@ import { sh } from '../../../lib/steps/script.ts'
 import { groupsOf } from '../../../lib/util/functions.ts'
 import { UNIT } from '../inventory/paths.ts'
 import { comparableHashes, hashesAt, isAheadOf, loadedRevision, MAX_HASHED } from './data-comparison.ts'
-import { clustersOf } from './identity.ts'
-import { linksWithoutLeader } from './member-status.ts'
-import { type ClusterState, type Member, serving } from './state.ts'
+import type { MemberList } from './etcdctl-json.ts'
+import { byClusterId, clustersOf } from './identity.ts'
+import { idsInLog } from './member-status.ts'
+import { type ClusterState, type Member, quorum, serving } from './state.ts'
 
 // Finds members whose data has a different history: after a restore by hand, a reverted disk, or corruption.
 
-/** Members with the same data. The first member has the most writes. */
+/** Members with the same data. `revision` is 0 if none of them has loaded its data. */
 export type History = { members: Member[]; revision: number }
 
 const compactionHashes = async (members: Member[]) => {
@@ -34,43 +35,45 @@ const readHashes = async (members: Member[], hasAlarm: boolean) => {
   return isSmall ? hashes : (hashes ?? compactionHashes(members))
 }
 
-/** Such members cannot be hashed, or have writes beyond the hash. */
-const byRevision = async (members: Member[]) => groupsOf(members, await onAll(members, loadedRevision))
-
 const splitByData = async (cluster: Member[], hasAlarm: boolean): Promise<Member[][]> => {
   const leader = cluster.find(({ status }) => status!.isLeader)
   const ahead = await hostsWhere(cluster, member => leader && isAheadOf(leader, member))
   const others = except(cluster, ahead)
   const hashed = others.filter(canHash)
   const hashes = await readHashes(hashed, hasAlarm)
-  return [...(new Set(hashes).size > 1 ? groupsOf(hashed, hashes!) : [others]), ...(await byRevision(ahead))]
+  const groups = new Set(hashes).size > 1 ? groupsOf(hashed, hashes!) : [others]
+  return ahead.length ? [...groups, ahead] : groups
 }
 
-/** A member without a leader has keys of a cluster that does not serve, or is ahead of its own cluster. */
+/** A member without a leader has the keys of a cluster that does not serve, or is ahead of its own cluster. */
 const isLeftBehind = async (member: Member): Promise<boolean> => {
-  const { status, hasProcess, hasData, leftAt, cluster } = member
-  if (status || !hasProcess || !hasData || leftAt || !cluster.lists.length) return false
-  const own = await linksWithoutLeader(member)
+  const { id, status, hasData, leftAt, cluster } = member
+  if (status || !hasData || leftAt || !cluster.lists.length) return false
   // Revision 1 means that it was started empty.
-  if (!own || ((await loadedRevision(member)) ?? 1) === 1) return false
-  const list = cluster.lists.find(({ members }) => members.some(({ id }) => id === own.id))
-  const leader = serving(cluster).find(({ status }) => status!.list === list)
-  return !list || (leader !== undefined && isAheadOf(leader, member))
+  if ((await loadedRevision(member)) === 1) return false
+  const list = cluster.lists.find(({ members }) => members.some(entry => entry.id === id))
+  const leader = list && serving(cluster).find(({ status }) => status!.list === list)
+  if (list) return leader !== undefined && isAheadOf(leader, member)
+  // A member that was removed has the ID of its cluster. After --force-new-cluster, most members look like that.
+  const { clusterId } = await idsInLog(member)
+  const isFormerCluster = ({ id, members }: MemberList) =>
+    id === (clusterId ?? id) && members.length >= quorum(cluster.members.length)
+  return !cluster.lists.some(isFormerCluster)
 }
 
 const historyOf = async (group: Member[]): Promise<History> => ({
-  members: group.toSorted((a, b) => Number(b.status?.isLeader ?? 0) - Number(a.status?.isLeader ?? 0)),
+  members: group,
   revision: Math.max(...(await onAll(group, async member => (await loadedRevision(member)) ?? 0))),
 })
 
 /**
- * The running members by the history of their data, with the highest revision first. Empty unless there are at least two.
+ * The members by the history of their data, with the highest revision first. Empty unless there are at least two.
  * Large databases are compared as of their last compaction. After a CORRUPT alarm, a new hash is tried first.
  */
 export const differentHistories = async (state: ClusterState, hasAlarm = false): Promise<History[]> => {
   const groups = await Promise.all([
     ...clustersOf(state).map(cluster => splitByData(cluster, hasAlarm)),
-    hostsWhere(state.members, isLeftBehind).then(byRevision),
+    hostsWhere(state.members, isLeftBehind).then(byClusterId),
   ])
   if (groups.flat().length < 2) return []
   const histories = await Promise.all(groups.flat().map(historyOf))

@@ -3,7 +3,7 @@ import { type Advice, type Problem, refused, runbookCommand } from '../../../lib
 import { interfaceWith } from '../../../lib/resources/network.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
-import { attempt } from '../../../lib/util/functions.ts'
+import { attempt, groupsOf } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
 import { normalizeAddress } from '../inventory/formats.ts'
 import * as paths from '../inventory/paths.ts'
@@ -15,6 +15,7 @@ import { isDiscoveryToken, withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { groupByCluster } from './groups.ts'
 import { copiedEntry, hasNewPeerAddress, hostIn } from './member-list.ts'
+import { idsInLog } from './member-status.ts'
 import { type ClusterState, hasManagedSettings, inspect, type Member, quorum } from './state.ts'
 
 // Checks that the cluster on the hosts is the cluster in the inventory.
@@ -107,6 +108,22 @@ export const isIn = (list: MemberList, { status }: Member): boolean =>
 
 /** The members that have a leader, by cluster. The largest cluster comes first. More than one cluster is a split. */
 export const clustersOf = ({ members }: ClusterState): Member[][] => groupByCluster(members)
+
+/** The members by the cluster ID in their write-ahead logs, the largest group first. Different IDs do prove different clusters. */
+export const byClusterId = async (members: Member[]): Promise<Member[][]> => {
+  const ids = (await onAll(members, idsInLog)).map(({ clusterId }) => clusterId)
+  // A log that cannot be read proves nothing.
+  return groupsOf(
+    members,
+    ids.map(id => id ?? ids.find(Boolean)),
+  ).sort((a, b) => b.length - a.length)
+}
+
+/** The most members that can vote together. Hosts with the same member ID have one vote. */
+export const distinctVoters = async (members: Member[]): Promise<Member[]> =>
+  (await byClusterId(members))
+    .map(group => group.filter(one => !one.id || one === group.find(({ id }) => id === one.id)))
+    .sort((a, b) => b.length - a.length)[0] ?? []
 
 /** The number of clusters, also of an unmanaged etcd. Such an etcd has no metrics port, so this reads it as 17-adopt does. */
 export const countClusters = async (state: ClusterState): Promise<number> => {

@@ -112,14 +112,22 @@ export const statusFromEtcdctl = async (
   })
 }
 
-/** The second record of each log file: type 1, a checksum, and `Metadata` with the member ID as a protobuf varint. */
-const METADATA = /08 01 10 (?:[89a-f]. )*[0-7]. 1a .. 08 ((?:[89a-f][\da-f] ){0,9}[0-7][\da-f]) 10 /
+const VARINT = '((?:[89a-f][\\da-f] ){0,9}[0-7][\\da-f])'
+/** The second record of each log file: type 1, a checksum, and `Metadata` with two IDs as protobuf varints. */
+const METADATA = new RegExp(`08 01 10 (?:[89a-f]. )*[0-7]. 1a .. 08 ${VARINT} 10 ${VARINT}`)
 
-/** The member ID in the write-ahead log, in hex. It needs no running etcd. Undefined if the log is damaged. */
-export const idInLog = async (host: Host): Promise<string | undefined> => {
-  const header = await host.output(sh`log_header ${walFilesDirectory(host.cluster, host)}`)
-  return METADATA.exec(header ?? '')?.[1]
-    ?.split(' ')
+const varintToHex = (bytes: string): string =>
+  bytes
+    .split(' ')
     .reduceRight((id, byte) => (id << 7n) | (BigInt(`0x${byte}`) & 0x7fn), 0n)
     .toString(16)
+
+/** The IDs in the write-ahead log, in hex. It needs no running etcd. Empty if the log is missing or damaged. */
+export const idsInLog = async (host: Host): Promise<{ id?: string; clusterId?: string }> => {
+  const header = await host.output(sh`log_header ${walFilesDirectory(host.cluster, host)}`)
+  const [id, clusterId] =
+    METADATA.exec(header ?? '')
+      ?.slice(1)
+      .map(varintToHex) ?? []
+  return { id, clusterId }
 }

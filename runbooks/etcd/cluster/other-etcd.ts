@@ -10,6 +10,7 @@ import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile, walDirectory, walFilesDirectory } from '../inventory/paths.ts'
 import { MOVE_DATA } from './disk-space.ts'
+import { lostSettingsFile } from './lost-settings.ts'
 import { hostIn } from './member-list.ts'
 import { keysBack, renameByHand } from './renamed-data.ts'
 import { hasManagedSettings, type Member, quorum, runsWithoutData, serving } from './state.ts'
@@ -234,7 +235,7 @@ export const unmanagedEtcd = async (members: Member[]): Promise<Problem | undefi
 export const dataWithoutSettings = async (member: Member): Promise<Problem | undefined> => {
   const { name, settings } = member
   const directory = dataDirectory(member.cluster, member)
-  if (!member.hasData || member.isBootstrapping) return
+  if (!member.hasData || member.isBootstrapping || (await lostSettingsFile(member))) return
   if (settings?.name === name && settings['data-dir'] === directory) return
   if (settings?.name === name && settings['data-dir'] && hasManagedSettings(member))
     return refused(`${name} has data in ${directory}, but its settings name ${settings['data-dir']}`, {

@@ -12,7 +12,7 @@ import * as paths from '../inventory/paths.ts'
 import { type MemberList, readMemberList } from './etcdctl-json.ts'
 import { groupByCluster } from './groups.ts'
 import { type MarkerFile, readMarker } from './marker.ts'
-import { idInLog, type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
+import { idsInLog, type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
 import { type UnmanagedProcess, unmanagedEtcdctl, unmanagedProcess } from './unmanaged-process.ts'
 
 /** What is on a member's host. On an unreachable host everything is false or empty, so check `unreachable` first. */
@@ -119,7 +119,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
   const { ActiveState = 'inactive', SubState } = facts.service
   return {
     ...facts,
-    id: reading.status?.id ?? (wal && (await idInLog(host))),
+    id: reading.status?.id ?? (wal && (await idsInLog(host)).id),
     status: reading.status,
     wrongAnswer: reading.wrongAnswer,
     isActive: ActiveState === 'active',

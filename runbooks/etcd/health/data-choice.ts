@@ -12,6 +12,7 @@ import { clustersOf, isIn } from '../cluster/identity.ts'
 import { type ClusterState, hasManagedSettings, quorum } from '../cluster/state.ts'
 import { commits } from '../cluster/writes.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
+import { listsEveryMember } from './other-members.ts'
 
 // Where histories differ, each may have acknowledged writes that the others lack. So only the operator can choose.
 
@@ -19,6 +20,7 @@ export const HOW_TO_CHOOSE =
   'Stop the clients first. Each choice renames the other data: see “Choose between different data” in docs/restore.md.'
 
 const describe = ({ members, revision }: History): string => {
+  if (!revision) return `${names(members)} (not running)`
   const { status } = members[0]!
   const keys = status?.keys ? `, ${count(status.keys, 'key')}` : ''
   return `${names(members)} (revision ${revision}${status ? keys : ', no leader'})`
@@ -40,9 +42,9 @@ const keep = async (
 ): Promise<Advice> => {
   const others = all.flatMap(history => (history === kept ? [] : history.members))
   const effect = `To keep the data of ${names(kept.members)}, and lose the writes that are only on ${names(others)}:`
-  const source = kept.members.find(member => member.hasData)
+  const sources = kept.members.filter(member => member.hasData)
   // etcd serves from its deleted files for a while.
-  if (!source)
+  if (!sources[0])
     return [
       effect,
       runbookCommand('08-backup', '--now', '--limit', kept.members[0]!.name),
@@ -51,14 +53,14 @@ const keep = async (
     ]
   if (!(await canAddOthers(state, kept, hasAlarm))) {
     const without = listOption('--without', except(state.members, reachable(state.members)))
-    return [effect, runbookCommand('09-restore', '--from-survivor', '--keep', source.name, without)]
+    return [effect, runbookCommand('09-restore', '--from-survivor', listOption('--keep', sources), without)]
   }
   // A member that is down blocks every join.
   const replaced = state.members.filter(one => others.includes(one) || (one.hasData && !one.status))
   return [
     effect,
     runbookCommand('11-members', listOption('--replace', replaced)),
-    hasAlarm && ['then clear the alarm:', etcdctlOn(source, 'alarm', 'disarm')],
+    hasAlarm && ['then clear the alarm:', etcdctlOn(sources[0], 'alarm', 'disarm')],
   ]
 }
 
@@ -82,3 +84,7 @@ export const differentData = async (state: ClusterState, hasAlarm = false): Prom
       : 'save a snapshot of each cluster. Then list only the members of one cluster in the inventory, and adopt that cluster',
   })
 }
+
+/** The members have different data, and the inventory lists them all. So a guard about the members has no other cause. */
+export const needsChoice = async (state: ClusterState): Promise<boolean> =>
+  listsEveryMember(state) && (await differentHistories(state)).length > 0

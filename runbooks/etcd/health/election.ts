@@ -1,6 +1,7 @@
 import { refused } from '../../../lib/errors/problem.ts'
 import { type Cluster, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
+import { distinctVoters } from '../cluster/identity.ts'
 import { linksWithoutLeader } from '../cluster/member-status.ts'
 import { electionTimeout, hasQuorum, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, inspect, type Member, quorum } from '../cluster/state.ts'
@@ -9,7 +10,7 @@ import { failsToStart, lastDataFault } from './data.ts'
 
 // Connected members can lack quorum. Their raft logs can conflict, or the cluster has more voting members than the inventory.
 
-/** The members that vote, or that would vote after a start. Hosts with the same ID have one vote. */
+/** The members that vote, or that would vote after a start. */
 export const possibleVoters = async ({ members }: ClusterState): Promise<Member[]> => {
   const intact = await hostsWhere(
     members,
@@ -20,7 +21,7 @@ export const possibleVoters = async ({ members }: ClusterState): Promise<Member[
       !(await lastDataFault(member)) &&
       !(await failsToStart(member)),
   )
-  return intact.filter(one => !one.id || one === intact.find(({ id }) => id === one.id))
+  return distinctVoters(intact)
 }
 
 /** A majority of the inventory has no quorum, although no member is left to start and no link is left to repair. */

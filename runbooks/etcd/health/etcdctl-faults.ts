@@ -1,23 +1,30 @@
-import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import {
+  type Advice,
+  listOption,
+  type Problem,
+  refused,
+  runbookCommand,
+} from '../../../lib/errors/problem.ts'
 import { showLog } from '../../../lib/ssh/arguments.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
-import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { adminUsers } from '../clients/users.ts'
-import { lostSettings } from '../cluster/lost-settings.ts'
-import { inspectMembers, type Member } from '../cluster/state.ts'
+import { lostSettingsFile } from '../cluster/lost-settings.ts'
+import { inspectMembers, type Member, tlsPhaseFor } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
 import { clientCaFile, pair, revokedFile } from '../inventory/paths.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { readableCertificates } from '../pki/certificate.ts'
+import { hasCertificates } from '../pki/host-certificates.ts'
 import { restartIfCaChanged } from '../pki/trusted-cas.ts'
 import { fileShortage } from './open-files.ts'
 import { howToRenew } from './status/certificates.ts'
 
 // Why etcdctl fails on the host of a running member. Each restart and each restore waits for that etcdctl.
 
-/** In the order of their repair. Only the operator can replace a `provided` certificate. */
-const CAUSES = ['binary', 'other', 'provided', 'certificate', 'settings'] as const
+/** In the order of their repair. Only the operator can replace a `provided` certificate. `deleted` means the settings. */
+const CAUSES = ['binary', 'other', 'provided', 'certificate', 'deleted', 'settings'] as const
 export type EtcdctlCause = (typeof CAUSES)[number]
 
 /** `why` follows “etcd1 runs, but”. */
@@ -107,6 +114,23 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
   }
 }
 
+const lostSettings = async (member: Member, file: string): Promise<EtcdctlFault> => {
+  const isSchemeKnown = member.cluster.members.some(({ tlsPhase }) => tlsPhase)
+  const affected = await hostsWhere(member.cluster.members, lostSettingsFile)
+  const lacksCertificates = tlsPhaseFor(member) !== 'plain' && !(await hasCertificates(member))
+  return {
+    member,
+    cause: 'deleted',
+    why: `${file} is missing. It cannot restart`,
+    next: [
+      isSchemeKnown ? 'write the missing files again:' : 'if the cluster uses TLS:',
+      lacksCertificates && runbookCommand('05-pki'),
+      runbookCommand('04-cluster', listOption('--limit', affected)),
+      !isSchemeKnown && ['Only if it uses plain http:', runbookCommand('04-cluster', '--plaintext')],
+    ],
+  }
+}
+
 const readError = (host: Host) => host.output('etcdctl_error')
 
 /** A second request of etcdctl fails too, for example because etcd has not loaded a CA. The cure can need restarts. */
@@ -118,8 +142,8 @@ export const etcdctlFault = async (member: Member): Promise<EtcdctlFault | undef
   if (member.status?.isLearner !== false || !member.isActive || member.hasUnverifiedChange) return
   if (!member.hasManagedUnit || member.unmanaged) return
   // The settings also choose the scheme and the port for etcdctl.
-  const [lost, error] = await Promise.all([lostSettings(member), readError(member)])
-  if (lost) return { member, cause: 'other', ...lost }
+  const [lost, error] = await Promise.all([lostSettingsFile(member), readError(member)])
+  if (lost) return lostSettings(member, lost)
   return error && !(await isStalled(member)) ? explainEtcdctl(member, error) : undefined
 }
 

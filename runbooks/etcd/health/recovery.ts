@@ -12,6 +12,7 @@ import { makeUntracked } from '../../../lib/util/untracked.ts'
 import { chooseRival, localBackups, pickLatest, rivalBackups } from '../backup/catalog.ts'
 import { copiesElsewhere } from '../backup/restic/copies.ts'
 import { formerMembers } from '../cluster/former-members.ts'
+import { distinctVoters } from '../cluster/identity.ts'
 import { listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { unmountedBackups, unmountedData } from '../cluster/mounts.ts'
 import { hasQuorum } from '../cluster/quorum.ts'
@@ -124,7 +125,9 @@ const faultOf = async (member: Member): Promise<string | undefined> =>
   isJoining(member) && !(await hasQuorum(member.cluster)) ? 'not finished its join' : dataFault(member)
 
 const intactMembers = ({ members }: ClusterState) =>
-  hostsWhere(members, async member => member.hasWal && member.hasData && !(await faultOf(member)))
+  hostsWhere(members, async member => member.hasWal && member.hasData && !(await faultOf(member))).then(
+    distinctVoters,
+  )
 
 /** The commands that recover the most data, except for the runbook that is `done`. */
 const recovery = async (state: ClusterState, done?: string): Promise<Advice> => {
@@ -167,6 +170,11 @@ export const restoreAsLastResort = async (state: ClusterState): Promise<Advice> 
     return (serving(state).length > 0 || !(await lostData(state))) && findCauseOrRebuild(state)
   const needed = quorum(state.members.length)
   const intact = await intactMembers(state)
+  if (intact.length < needed && state.members.every(({ hasData }) => hasData) && !(await lostData(state)))
+    return [
+      'No majority of the members has the data of one cluster. Restore the newest data:',
+      await rebuild(state),
+    ]
   const failing = await hostsWhere(intact, failsToStart)
   if (intact.length < needed || intact.length - failing.length >= needed) return
   return [

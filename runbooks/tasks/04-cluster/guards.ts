@@ -20,7 +20,7 @@ const STARTS_MEMBER = {
   reason:
     'A stopped member may always get its settings, and start. The guards run again before a running member changes.',
 } satisfies Exception
-const REPAIRS_SETTINGS = repairsEtcdctl('the settings', 'settings')
+const REPAIRS_SETTINGS = repairsEtcdctl('the settings', 'settings', 'deleted')
 
 /** The guards that 04-cluster leaves out. */
 export const SKIPPED_GUARDS: Exception<'new-cluster'>[] = [

@@ -2,6 +2,7 @@ import { firstFailure } from '../../../lib/errors/problem.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import { type Member, membersOf } from '../../etcd/cluster/state.ts'
 import { hasUnfinishedRestore } from '../../etcd/cluster/unfinished-operation.ts'
+import { needsChoice } from '../../etcd/health/data-choice.ts'
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 import {
   beforeOtherRepairs,
@@ -29,14 +30,17 @@ export const SKIPPED_GUARDS: Exception<'fetch' | 'accept-record'>[] = [
   },
   { ...GUARDS_SKIPPED_WITHOUT_QUORUM, guards: ['split-cluster', 'pending-upgrade'] },
   {
-    guards: ['unfinished-run'],
+    guards: ['unfinished-run', 'split-cluster', 'other-members'],
     when: {
-      text: 'in an unfinished restore, if a TLS file is unusable',
+      text: 'in an unfinished restore or with different data, if a TLS file is unusable',
       holds: async (state, { members }) =>
-        hasUnfinishedRestore(state) &&
-        Boolean(await firstFailure(reachable(membersOf(state, members)).map(unusableFile))),
+        Boolean(await firstFailure(reachable(membersOf(state, members)).map(unusableFile))) &&
+        (hasUnfinishedRestore(state) || (await needsChoice(state))),
     },
-    reason: 'The restore cannot resume without that file.',
+    reason: 'A restore needs that file.',
   },
-  beforeOtherRepairs(repairsEtcdctl('a certificate', 'certificate', 'provided'), 'pending-upgrade'),
+  beforeOtherRepairs(
+    repairsEtcdctl('a certificate', 'certificate', 'provided', 'deleted'),
+    'pending-upgrade',
+  ),
 ]

@@ -3,7 +3,7 @@ import { NOT_SET_UP, refused, stopIf, warning } from '../../../lib/errors/proble
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { secretWouldBeLogged } from '../../../lib/ssh/sudo.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
-import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { newestBackupOf } from '../../etcd/backup/manifest.ts'
@@ -25,7 +25,7 @@ export async function checkBackups(run: Run<'now'>): Promise<Host[]> {
   const members = membersOf(await inspect(cluster), hosts)
   await stopIf(
     members.map(member => [unsafeBackupDirectory(member), loggedCredentials(member)]),
-    formerDirectory(cluster),
+    formerDirectory(run),
   )
   await check('Check that etcd is installed', members.map(notInstalled))
   await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
@@ -58,7 +58,7 @@ async function reportMissingDisks({ name, members, options, report, atEnd }: Run
 }
 
 /** A new directory gets a first backup. In a directory that was used before, an old backup would become the latest. */
-async function formerDirectory(cluster: Cluster) {
+export async function formerDirectory({ cluster }: Run) {
   const problem = await oldBackupDirectory(cluster)
   const others = await otherDirectories(cluster)
   if (problem?.level !== 'fail' || !(await newestBackupOf(others.map(({ host }) => host)))) return

@@ -30,7 +30,7 @@ import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
 import { hasQuorum } from '../../etcd/cluster/quorum.ts'
 import { renameByHand } from '../../etcd/cluster/renamed-data.ts'
-import { inspect, quorum } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMembers, quorum } from '../../etcd/cluster/state.ts'
 import { hasLeader } from '../../etcd/cluster/writes.ts'
 import { survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
 import { differentData } from '../../etcd/health/data-choice.ts'
@@ -42,7 +42,7 @@ import { stopMember } from '../../etcd/service/replace-data.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { cannotRestore } from './checks.ts'
 import { checkBackupList, fetchPinned } from './choose-snapshot.ts'
-import { cannotKeep, stopOtherMembers } from './kept-survivor.ts'
+import { cannotKeep, isKept, stopOtherMembers } from './kept-survivor.ts'
 import { newestCopy } from './newest-survivor.ts'
 import { type RestoreRun, restoreCommand } from './options.ts'
 import { confirmRestore } from './patroni.ts'
@@ -52,7 +52,7 @@ import { oldestVersionOn } from './version.ts'
 
 /**
  * --from-survivor: turns the database of each member with data into a snapshot, and fetches the newest snapshot.
- * A backup with a higher revision is offered instead. With --keep, only that member counts. Undefined in a dry run.
+ * A backup with a higher revision is offered instead. With --keep, only those members count. Undefined in a dry run.
  */
 export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | undefined> {
   const { cluster, check, change } = run
@@ -74,6 +74,11 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   if (kept) await stopOtherMembers(run)
   const { survivors, unsaved } = await findSurvivors(run)
 
+  const withLog = (await inspectMembers(unsaved)).filter(member => member.hasWal)
+  const replay = sh`
+    systemctl reset-failed etcd.service 2>/dev/null || :
+    systemctl start etcd.service --no-block
+    wait_for_replay etcd.service ${cluster.etcd.metricsPort}`
   // One check for all survivors, because the first stop changes its result.
   let lastCheck: Promise<unknown> | undefined
   const save = async (host: Host) => {
@@ -93,9 +98,7 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
       files: { copy: `${staging(host)}/survivor.db` },
     }
     await host.change({ ...dataTimeout(cluster), ...onFailure, growth })`
-      systemctl reset-failed etcd.service 2>/dev/null || :
-      systemctl start etcd.service --no-block
-      wait_for_replay etcd.service ${cluster.etcd.metricsPort}
+      ${withLog.some(({ name }) => name === host.name) ? replay : []}
       ${stopMember(host)}
       save_survivor ${data} ${staging(host)} ${etcdutl}`
   }
@@ -171,9 +174,8 @@ export async function uncopiedSurvivors(run: RestoreRun) {
     })
 }
 
-async function findSurvivors({ cluster, options }: RestoreRun) {
-  const counts = ({ name }: Host) => name === (options.own.get('keep') ?? name)
-  const survivors: Host[] = (await survivorsOf(await inspect(cluster))).filter(counts)
+async function findSurvivors(run: RestoreRun) {
+  const survivors: Host[] = (await survivorsOf(await inspect(run.cluster))).filter(one => isKept(run, one))
   return { survivors, unsaved: await hostsWhere(survivors, async host => !(await savedDatabase(host))) }
 }
 

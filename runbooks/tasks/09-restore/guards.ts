@@ -1,6 +1,6 @@
-import { clustersOf } from '../../etcd/cluster/identity.ts'
+import { needsChoice } from '../../etcd/health/data-choice.ts'
 import { listsEveryMember } from '../../etcd/health/other-members.ts'
-import { type Exception, ONLY_READS } from '../../etcd/launcher/exceptions.ts'
+import { type Exception, ONLY_READS, repairsEtcdctl } from '../../etcd/launcher/exceptions.ts'
 import type { Own } from './options.ts'
 
 /** The guards that 09-restore leaves out. */
@@ -12,8 +12,7 @@ export const SKIPPED_GUARDS: Exception<Own>[] = [
     when: {
       text: 'in a split cluster or an unfinished restore, if the inventory lists every member',
       holds: state =>
-        (clustersOf(state).length > 1 || state.members.some(member => member.operationMarker)) &&
-        listsEveryMember(state),
+        state.members.some(member => member.operationMarker) ? listsEveryMember(state) : needsChoice(state),
     },
     reason: '11-members cannot add the other listed machines in these states.',
   },
@@ -27,5 +26,6 @@ export const SKIPPED_GUARDS: Exception<Own>[] = [
     options: ['keys', 'all-keys', 'give-up'],
     reason: 'It starts no new cluster.',
   },
+  repairsEtcdctl('deleted settings', 'deleted'),
   { guards: ['refused-etcdctl'], options: ['give-up'], reason: 'The restored users may be the cause.' },
 ]

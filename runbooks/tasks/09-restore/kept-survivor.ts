@@ -9,14 +9,18 @@ import { cannotRestore } from './checks.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
 import { QUICK } from './staging.ts'
 
-// --keep: the operator has chosen the data of one member. The other members may still have quorum.
+// --keep: the operator has chosen the members whose data stays. The other members may still have quorum.
 
-/** The member has no data, or a cluster with quorum already has exactly that data. */
-export async function cannotKeep({ cluster, options }: RestoreRun) {
-  const state = await inspect(cluster)
-  const name = options.own.get('keep')
-  const kept = (await survivorsOf(state)).find(member => member.name === name)
-  if (!kept) return refused(`${name} has no usable data`, { next: runbookCommand('status') })
+/** Whether the data of this member may be restored. */
+export const isKept = ({ options: { own } }: RestoreRun, { name }: Host): boolean =>
+  !own.has('keep') || own.list('keep').includes(name)
+
+/** These members have no data, or a cluster with quorum already has exactly their data. */
+export async function cannotKeep(run: RestoreRun) {
+  const state = await inspect(run.cluster)
+  const name = run.options.own.list('keep').join(', ')
+  const kept = (await survivorsOf(state)).find(member => isKept(run, member))
+  if (!kept) return refused(`There is no usable data on ${name}`, { next: runbookCommand('status') })
   const others = except(state.members, [kept])
   const results = await onAll(others, other =>
     Promise.all([hasWritesOf(kept, other), hasWritesOf(other, kept)]),
@@ -31,7 +35,7 @@ export async function cannotKeep({ cluster, options }: RestoreRun) {
 export async function stopOtherMembers(run: RestoreRun) {
   if (!run.options.dryRun) await stopIf(cannotRestore(run))
   const others = (await inspectMembers(includedMembers(run))).filter(
-    ({ name, service }) => name !== run.options.own.get('keep') && service.ActiveState !== 'inactive',
+    member => !isKept(run, member) && member.service.ActiveState !== 'inactive',
   )
   const onFailure = { ...QUICK, state: 'no data was replaced. Some members may be stopped' }
   const stop = (host: Host) => host.change(onFailure)`${stopMember(host, 1)}`

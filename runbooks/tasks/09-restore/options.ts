@@ -125,9 +125,11 @@ export const validateOptions: NonNullable<Definition<Own>['prepare']> = (cluster
 
   namedDatabase(cluster.members, options)
   const included = includedHosts(cluster.members, options)
-  const kept = options.own.get('keep')
-  if (kept !== undefined && !included.some(({ name }) => name === kept))
-    throw usage(`--keep ${kept} is not a member of this restore`, { next: `use one of ${names(included)}` })
+  const unknown = options.own.list('keep').find(name => !included.some(member => member.name === name))
+  if (unknown !== undefined)
+    throw usage(`--keep ${unknown} is not a member of this restore`, {
+      next: `use one of ${names(included)}`,
+    })
   if (snapshotName(options) && 2 * included.length <= cluster.members.length)
     throw usage(`Without ${options.own.list('without').join(', ')} there would be no majority`, {
       because: 'those members could keep serving clients as a second cluster',

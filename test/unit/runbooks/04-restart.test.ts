@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { emitter } from '../../../lib/output/events.ts'
 import { terminal } from '../../../lib/output/terminal.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
+import { backupScript, configFile } from '../../../runbooks/etcd/inventory/paths.ts'
 import { CHAIN, started, withConfig } from '../simulation/started.ts'
 import { edited, emptyHosts, restarted } from './promises/fixture.ts'
 
@@ -74,4 +75,16 @@ test('without a terminal, the changed lines are shown with the advice to use --y
   let screen = ''
   w.events.forEach(emitter([terminal({ stream: { write: text => (screen += text) } })]))
   assert.match(screen, /\+snapshot-count: 5000/)
+})
+
+test('deleted settings are written again, and only a running member restarts to verify them', async () => {
+  const w = await started()
+  const texts = () => [...w.machines.values()].map(({ files }) => files.get(configFile)?.text)
+  const before = texts()
+  for (const name of ['etcd2', 'etcd3']) w.machines.get(name)!.files.delete(configFile)
+  w.machines.get('etcd3')!.runs = false
+  await assert.rejects(w.run(cluster), { exit: 5, message: /etcd3 holds the data of an etcd/ })
+  w.write('etcd3', backupScript(demo), '')
+  await w.run(cluster)
+  assert.deepEqual([texts(), restarted(w)], [before, ['etcd2']])
 })

@@ -109,6 +109,7 @@ const neededReads = (cluster: Cluster): Record<string, string[]> => ({
   'keepalived-down': [paths.keepalivedUnit],
   'virtual-address-not-set-up': [paths.keepalivedConfig],
   'virtual-address': [paths.keepalivedConfig, 'ip -o addr'],
+  'deleted-certificate': [paths.sslDirectory],
   'former-host': [paths.sslDirectory],
   'removed-load-balancer': [paths.revokedFile, paths.balancerSsl.directory],
   'unlisted-user': [paths.pair('client').certificate],

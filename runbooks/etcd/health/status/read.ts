@@ -11,13 +11,14 @@ import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
 import { patroniWarnings } from '../../clients/patroni.ts'
 import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
+import { lacksRevision } from '../../cluster/data-comparison.ts'
 import { plantedFiles, unsafeBackupDirectory, unsafeDirectories } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { formerMembers } from '../../cluster/former-members.ts'
 import { differentHistories } from '../../cluster/histories.ts'
 import { countClusters } from '../../cluster/identity.ts'
 import { unmanagedEtcd } from '../../cluster/other-etcd.ts'
-import { inspect, type Member } from '../../cluster/state.ts'
+import { type ClusterState, inspect, leader, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
 import { backends, configuredServers, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
@@ -100,6 +101,14 @@ const readUpkeep = (host: Member, now: Date) =>
     copyAgeSeconds: lastCopyOf(host).then(copy => copy && ageOf(copy, now)),
   })
 
+/** The members' backups of this cluster with a revision that the cluster has not reached. */
+const backupsAheadOf = async (state: ClusterState) => {
+  const leading = leader(state)
+  const own = (await memberBackups(state)).filter(one => one.manifest.clusterId === leading?.status?.list?.id)
+  const isAhead = await Promise.all(own.map(({ manifest }) => lacksRevision(leading!, manifest.revision)))
+  return own.filter((_, at) => isAhead[at])
+}
+
 const readLoadBalancer = (host: Host, now: Date) =>
   gather({
     host,
@@ -122,10 +131,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     diagnosis: diagnose(state),
     upkeep: onAll(reachable(state.members), host => readUpkeep(host, now)),
     loadBalancers: onAll(reachable(state.loadBalancers), host => readLoadBalancer(host, now)),
-    // A very recent backup can have writes from after the members were read.
-    earlierBackups: memberBackups(state).then(all =>
-      all.filter(({ manifest }) => Date.parse(manifest.at) < now.getTime() - 60_000),
-    ),
+    backupsAhead: backupsAheadOf(state),
     unlistedBackups: unlistedBackupFindings(state),
     machines: machineFindings(state),
     move: unfinishedMove(state),

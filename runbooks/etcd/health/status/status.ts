@@ -1,10 +1,11 @@
 import { adviceLines, runbookCommand } from '../../../../lib/errors/advice.ts'
 import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
 import { sharingAnId } from '../../cluster/copied-data.ts'
+import { inspect, serving } from '../../cluster/state.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 import { type Findings, fail, onEach, unreachableHost, warn } from '../finding.ts'
 import { isServing, memberFindings, withLastResort } from '../members.ts'
-import { expiringCertificates, unfinishedRotation } from './certificates.ts'
+import { deletedCertificates, expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
 import {
   authentication,
@@ -56,7 +57,7 @@ const EFFECTS_OF_DIFFERENT_DATA =
   /^(member-down|member-unasked|no-leader|stalled|unhealthy|peer-disconnected|missing-member|cluster-set-back)$/
 
 const BLOCKS_CHOICE =
-  /^(host-unreachable|interrupted|former-member|unknown-member|unmanaged-etcd|other-cluster|version|disk)$/
+  /^(host-unreachable|interrupted|former-member|unknown-member|unmanaged-etcd|other-cluster|version|disk|backup-directory|deleted-certificate)$/
 
 /** Puts the choice between different data in the place of its effects. Only faults that block every choice come earlier. */
 const withDataChoice = (findings: Finding[], { differentData, histories, machines }: Reading): Finding[] => {
@@ -92,11 +93,12 @@ const findingsIn = (cluster: Reading): Finding[] => {
     cluster.hasQuorum || (finding.level === 'fail' && first.includes(finding))
   const all = [
     ...failedReads(cluster),
+    ...cluster.unlistedBackups,
     ...first,
     ...each(members, fullDisk),
-    ...cluster.unlistedBackups,
     ...raised.filter(isFirst),
     ...cluster.machines,
+    ...each(members, member => withLastResort(member, cluster, deletedCertificates(member))),
     ...memberFindings(cluster).filter(finding => !isRepeated(finding)),
     ...raised.filter(finding => !isFirst(finding)),
     ...membership(cluster),
@@ -148,7 +150,8 @@ const readSettled = async (cluster: Cluster, now: Date): Promise<Reading> => {
   const { members } = reading
   if (members.some(isServing) || !members.some(({ host }) => host.status)) return reading
   cluster.facts.clear()
-  return readReachable(cluster, now)
+  const hasChanged = serving(await inspect(cluster)).length !== serving(reading.state).length
+  return hasChanged ? readReachable(cluster, now) : reading
 }
 
 /** Reads and judges the whole cluster. Rows and findings of hosts that are not `shown` are left out. */

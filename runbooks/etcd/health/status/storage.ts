@@ -8,6 +8,7 @@ import { turnOnCompaction } from '../../cluster/compaction.ts'
 import { MOVE_DATA } from '../../cluster/disk-space.ts'
 import { listEntry } from '../../cluster/member-list.ts'
 import { isFragmented, quotaOf, raiseQuota } from '../../cluster/quota.ts'
+import { leader } from '../../cluster/state.ts'
 import { unfinishedRunbook } from '../../cluster/unfinished-operation.ts'
 import { freeSpace } from '../../cluster/writes.ts'
 import { etcdctlOn } from '../../install/etcdctl-wrapper.ts'
@@ -174,15 +175,8 @@ export function* futureBackup({ host, name, futureBackup: backup }: MemberReadin
 }
 
 /** Revisions only grow within one cluster ID. So a backup with a higher revision proves that writes are lost. */
-export function* clusterSetBack({ members, earlierBackups }: ClusterReading): Findings {
-  const status = members.find(member => member.role === 'leader' && isServing(member))?.status
-  if (!status) return
-  const ahead = earlierBackups
-    .filter(
-      ({ manifest }) =>
-        manifest.clusterId === status.clusterId && manifest.revision > Number(status.revision),
-    )
-    .sort((a, b) => highestFirst(a.manifest, b.manifest))
+export function* clusterSetBack({ state, backupsAhead }: ClusterReading): Findings {
+  const ahead = backupsAhead.toSorted((a, b) => highestFirst(a.manifest, b.manifest))
   if (!ahead[0]) return
   const { member, manifest } = ahead[0]
   const directory = backupDirectory(member.cluster)
@@ -192,7 +186,7 @@ export function* clusterSetBack({ members, earlierBackups }: ClusterReading): Fi
   }
   yield fail(
     'cluster-set-back',
-    `The cluster was set back in time. You must choose which data to keep: a backup on ${member.name} (revision ${manifest.revision}), or the cluster (revision ${status.revision})`,
+    `The cluster was set back in time. You must choose which data to keep: a backup on ${member.name} (revision ${manifest.revision}), or the cluster (revision ${leader(state)!.status!.revision})`,
     [
       'To keep the data of the backup, and lose the writes since the cluster was set back:',
       runbookCommand('09-restore', '--snapshot', manifest.file),

@@ -48,6 +48,7 @@ export const namedBy = (option: string, command: string[]): string[] =>
 
 /** The keys that a choice must keep: those of the member after --keep, or those that all remaining members share. */
 export const promisedBy = (choice: string[], members: Observed[]): string[] => {
+  if (choice.includes('--snapshot')) return []
   const kept = members.filter(({ host, memberId }) =>
     choice.includes('--keep')
       ? namedBy('--keep', choice).includes(host)

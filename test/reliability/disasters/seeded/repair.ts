@@ -41,6 +41,13 @@ const hex = (id: string) => BigInt(id).toString(16)
 export const describeMember = ({ host, keys, clusterId, memberId, hasFiles }: Observed): string =>
   `  ${host}: ${keys.length} keys, ${memberId ? `member ${hex(memberId)} of ${hex(clusterId!)}` : 'no answer'}${hasFiles ? '' : ', files are missing'}`
 
+/** Each choice starts with a sentence about the data that it keeps. */
+const choicesIn = ({ next }: Fault) => {
+  const lines = adviceLines(next)
+  const starts = lines.flatMap((line, at) => ('text' in line && line.text.startsWith('To keep') ? at : []))
+  return starts.map((start, at) => lines.slice(start, starts[at + 1]))
+}
+
 const indented = (text: string) => text.replace(/\n/g, '\n    ')
 
 /**
@@ -76,18 +83,18 @@ export const repair = async (scene: Scene, choice: number): Promise<Repair> => {
       )
   }
   const choose = <T extends Fault>(finding: T, members: Observed[]): T => {
-    const commands = runbooksIn(finding)
-    assert.ok(commands.length > 1, 'The operator must choose, but status has no command for each choice')
+    const choices = choicesIn(finding)
+    assert.ok(choices.length > 1, 'The operator must choose, but status has no command for each choice')
     const isFirst = !result.choices
-    const command = (isFirst && commands[choice]) || commands[0]!
+    const next = (isFirst && choices[choice]) || choices[0]!
+    const [command = []] = runbooksIn({ ...finding, next })
     if (isFirst) {
-      result.choices = commands.length
+      result.choices = choices.length
       result.promised = promisedBy(command, members)
       result.chosenAfter = result.commands.length
     }
     healthy = healthy.filter(({ host }) => !namedBy('--replace', command).includes(host))
-    const isChosen = (next: Finding['next']) => `${runbooksIn({ ...finding, next })}` === `${command}`
-    return { ...finding, next: adviceLines(finding.next).filter(isChosen) }
+    return { ...finding, next }
   }
 
   const site: Site = {
@@ -130,8 +137,7 @@ export const repair = async (scene: Scene, choice: number): Promise<Repair> => {
       const error = events.find(event => event.event === 'error')
       const fault = { message: error?.message ?? stderr, next: error?.details.next }
       // A restore can find different data on stopped members, which status cannot compare.
-      const isChoice = runbooksIn(fault).length > 1 && runbooksIn(fault).flat().includes('--keep')
-      return isChoice ? choose(fault, await observer.observe()) : fault
+      return fault.message.includes(CHOICE) ? choose(fault, await observer.observe()) : fault
     },
     runOnHosts: async advice => record(await runOnHosts(advice)),
     repair: async finding => {

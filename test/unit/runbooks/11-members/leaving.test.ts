@@ -37,7 +37,7 @@ test('no member leaves if another member goes down while the question is open', 
 test('a member that the cluster has under another name, at an address of the inventory, does not leave', async () => {
   const of = cluster({}, [host('etcd1', 'fd00::1')])
   const at = (address: string) =>
-    asked(of, [serving(1, 1, { list: listOf(['old']).replace('10.0.0.11:2380', address) })], leavingHosts)
+    asked(of, [serving(2, 1, { list: listOf(['old']).replace('10.0.0.11:2380', address) })], leavingHosts)
   assert.deepEqual(await at('[fd00::1]:2380'), [])
   assert.equal((await at('[fd00::2]:2380'))[0]?.name, 'old')
 })

@@ -182,7 +182,7 @@ export const ROWS: Record<string, Row[]> = {
       changesOnly: [/^etcd3 (user|group|.etc.etcd($|.ssl))/, RECORDS],
     },
   ],
-  '05-pki in an unfinished restore, if a TLS file is unusable': [
+  '05-pki in an unfinished restore or with different data, if a TLS file is unusable': [
     {
       claim: 'it reissues that certificate, and starts no member',
       given: after(stoppedByRestore, w => w.write('etcd2', paths.pair('peer').certificate, '')),
@@ -201,6 +201,18 @@ export const ROWS: Record<string, Row[]> = {
       given: after(BAD_CERTIFICATE, 'an interrupted restore', trustsOldCa),
       changesOnly: NEW_ADMIN_CERTIFICATE,
       thenRefuses: /09-restore is not finished/,
+    },
+  ],
+  '09-restore if etcdctl fails because of deleted settings': [
+    {
+      claim: 'it writes these settings, and replaces the data',
+      given: async () => {
+        const w = restorable()
+        w.machines.get('etcd2')!.files.delete(paths.configFile)
+        return { w, inventory: w.cluster }
+      },
+      words: ['--snapshot', snapshotOf(7).path],
+      changesOnly: [/ (stop|start|enabled) etcd/, / disarm$/, / .var.lib.etcd/, /^etcd2 .etc.etcd/],
     },
   ],
   '09-restore in a split cluster or an unfinished restore, if the inventory lists every member': [

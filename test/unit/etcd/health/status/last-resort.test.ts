@@ -1,14 +1,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MANAGED } from '../../../../../lib/resources/files.ts'
-import { configFile, unitFile } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { configFile, pair, unitFile } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
-import { DOWN, demo, entry, type Hosts, onAllMembers, statusWith } from './fixture.ts'
+import { config, DOWN, demo, entry, type Hosts, onAllMembers, statusWith } from './fixture.ts'
 
 const STALLED = { outputs: { probe_commit: 'stalled' } }
 const UNASKED = { outputs: { probe_commit: 'unknown', etcdctl_error: 'Error: context deadline exceeded' } }
 const WITHOUT_SETTINGS = {
   ...UNASKED,
+  files: {
+    [pair('server').certificate]: {},
+    [pair('peer').certificate]: {},
+    [pair('client').certificate]: {},
+  },
   texts: {
     [configFile]: undefined!,
     [unitFile]: `# ${MANAGED}\nExecStart=/etcd --config-file=${configFile}`,
@@ -56,10 +61,41 @@ test('status names the deleted settings of a running member, and offers to repla
 
 test('a single member without its settings gets a repair that needs no other member', async () => {
   const [first] = await urgent({ etcd1: { ...WITHOUT_SETTINGS, links: [], list: [entry(1)] } }, 1)
-  assert.match(first!, /is missing.*plan an outage.*systemctl restart/s)
+  assert.match(first!, /is missing.*04-cluster/s)
 })
 
 test('a full disk is listed before the member that it has stopped', async () => {
   const findings = await urgent({ etcd2: { ...DOWN, outputs: { 'df -Pk': 'overlay 100 100 0 100% /' } } })
   assert.match(findings.join(), /100 % full.*etcd2 does not answer/s)
+})
+
+test('a deleted certificate is listed before the member that it has stopped', async () => {
+  const texts = { [configFile]: config().replace('/c,', `${pair('server').certificate},`) }
+  const [first] = await urgent({ etcd2: { ...DOWN, texts } })
+  assert.match(first!, /^etcd2 has no server certificate.*05-pki.*--replace etcd2$/s)
+})
+
+/** A stopped member with these IDs in its write-ahead log. */
+const stopped = (id: number, clusterId: number) => ({
+  ...DOWN,
+  units: { 'etcd.service': { ActiveState: 'inactive' } },
+  outputs: { log_header: `08 01 10 05 1a 04 08 0${id} 10 0${clusterId}` },
+})
+
+test('a stopped majority is a choice next to a member that was restored by hand', async () => {
+  const [first] = await urgent({
+    etcd1: { status: { clusterId: '8' } },
+    etcd2: stopped(2, 7),
+    etcd3: stopped(3, 7),
+  })
+  assert.match(first!, /must choose.*etcd2, etcd3 \(not running.*--keep etcd1\n.*--keep etcd2,etcd3$/s)
+})
+
+test('a member that was removed by hand needs no choice', async () => {
+  assert.doesNotMatch((await urgent({ etcd3: stopped(9, 7) })).join(), /must choose/)
+})
+
+test('members of three clusters are not a majority, so status offers the restore', async () => {
+  const [first] = await urgent({ etcd1: stopped(1, 7), etcd2: stopped(2, 8), etcd3: stopped(3, 9) })
+  assert.match(first!, /--from-survivor$/)
 })
