@@ -1,6 +1,7 @@
 import asyncHooks, { type AsyncHook, AsyncLocalStorage } from 'node:async_hooks'
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { MISSING_PKI } from '../unit/simulation/missing-pki.ts'
 
 // `node --import tsx test/runner/unit.ts FILE…` runs test files in one process, because loading the modules takes most
 // of the time. Processes with the same folder in UNIT_CLAIMS share the files: the first that is free takes the next.
@@ -50,4 +51,5 @@ for (const [index, file] of process.argv.slice(2).entries()) {
       tracking?.disable()
     }),
   )
+  rmSync(MISSING_PKI, { recursive: true, force: true })
 }

@@ -2,10 +2,7 @@ import { type TlsPhase, tlsPhaseOf } from '../../../runbooks/etcd/config/etcd-ya
 import { flagsIn } from '../../../runbooks/etcd/config/styles.ts'
 import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { configFile } from '../../../runbooks/etcd/inventory/paths.ts'
-import { temporaryFolder } from './temporary-folder.ts'
-
-/** A test that creates this directory must not affect other test files, or later runs. */
-const MISSING_PKI = `${temporaryFolder()}/pki`
+import { MISSING_PKI } from './missing-pki.ts'
 
 /** A member called `name` at an address; everything else is the default. */
 export const member = (name: string, address: string, rest: Partial<HostSpec> = {}): HostSpec => ({

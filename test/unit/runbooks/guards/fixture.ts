@@ -1,28 +1,32 @@
 import assert from 'node:assert/strict'
+import { cpSync, rmSync } from 'node:fs'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { memoize } from '../../../../lib/util/functions.ts'
 import all from '../../../../runbooks/all.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { localRecord, writeLocalRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import status from '../../../../runbooks/status.ts'
 import { adviceText, remarkText } from '../../simulation/advice.ts'
 import type { simulate } from '../../simulation/simulation.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { emptyHosts } from '../promises/fixture.ts'
+
+const COPY = { recursive: true, preserveTimestamps: true }
 
 const healthy = memoize(async () => {
   const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }', 'etcd: { walBase: /srv/wal }'])
   w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
   await w.run(all)
-  const [resetHosts, record] = [w.savepoint(), localRecord(w.demo)]
+  const [resetHosts, pki, saved] = [w.savepoint(), w.demo.pki.directory, `${temporaryFolder()}/pki`]
+  cpSync(pki, saved, COPY)
   const reset = () => {
     resetHosts()
-    // Otherwise the hosts would lack the certificates that an earlier test has signed.
-    writeLocalRecord(w.demo, record)
+    rmSync(pki, { recursive: true, force: true })
+    cpSync(saved, pki, COPY)
   }
   return { w, reset }
 })
 
-/** Three members and a load balancer after all.ts. Each call resets the same machines. */
+/** Three members and a load balancer after all.ts. Each call resets the same machines and their PKI directory. */
 export const freshCluster = async () => {
   const { w, reset } = await healthy('')
   reset()
