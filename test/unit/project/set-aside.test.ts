@@ -25,6 +25,8 @@ test('no other script or advice has an mv of data', () => {
     'runbooks/etcd/cluster/renamed-data.ts',
     'runbooks/etcd/health/status/storage.ts', // backups
     'runbooks/etcd/pki/old-directory.ts', // a file of the PKI
+    'runbooks/etcd/service/start-checks.ts', // a CRL
+    'runbooks/tasks/08-backup/checks.ts', // backups
     'runbooks/tasks/10-upgrade/checks.ts', // a CRL
     'runbooks/tasks/11-members/plan.ts', // the manifest of a pod
     'runbooks/tasks/11-members/replace.ts', // settings and marker files

@@ -19,8 +19,9 @@ const REPLACE = ['--replace', 'etcd2']
 const filesOf = (w: Restorable, name = 'etcd2') => w.machines.get(name)!.files
 const replace = (w: Restorable, inventory = w.cluster) => w.join(inventory, REPLACE)
 const stop = (w: Restorable, name = 'etcd2') => Object.assign(w.machines.get(name)!, { runs: false })
-const marker = (again: string) =>
-  JSON.stringify({ format: 1, again, stage: 'exchanged', timestamp: '20261121T100000Z' })
+const NEW_CLUSTER = { sha256: 'a'.repeat(64), token: 'a', bump: 1, initialCluster: 'etcd1=https://a:2380' }
+const marker = (again: string, newCluster?: object) =>
+  JSON.stringify({ format: 1, again, stage: 'exchanged', timestamp: '20261121T100000Z', newCluster })
 const unmount = (w: Restorable, name: string) => w.write(name, '/etc/fstab', 'LABEL=opt /opt ext4 nofail 0 2')
 
 const assertReplaced = (w: Restorable) => {
@@ -159,7 +160,7 @@ const REFUSALS: [string, number, (w: Restorable) => unknown, RegExp][] = [
   [
     'an unfinished restore',
     3,
-    w => w.write('etcd3', '/var/lib/etcd/etcd3.etcd.restoring', marker('09-restore.ts')),
+    w => w.write('etcd3', '/var/lib/etcd/etcd3.etcd.restoring', marker('09-restore.ts', NEW_CLUSTER)),
     /09-restore is not finished on etcd3/,
   ],
 ]

@@ -84,7 +84,7 @@ const stopped = (id: number, clusterId: number) => ({
 
 test('a stopped majority is a choice next to a member that was restored by hand', async () => {
   const [first] = await urgent({
-    etcd1: { status: { clusterId: '8' } },
+    etcd1: { status: { clusterId: '8' }, outputs: { current_revision: '5' } },
     etcd2: stopped(2, 7),
     etcd3: stopped(3, 7),
   })
