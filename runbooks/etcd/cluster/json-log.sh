@@ -8,9 +8,12 @@ newest_json_lines() { # ENTRIES JOURNALCTL_OPTIONS...: prints the newest line fi
   journalctl -q -r -o cat "$@" | head -n "$entries" | head -c 50000000 | grep '^{"level":"'
 }
 
+newest_lines_since_start() { # UNIT
+  newest_json_lines 50000 "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value "$1")"
+}
+
 # Since 3.5.5, etcd hashes all keys while it compacts, and logs the result. An earlier process may have had other data.
 # `endpoint hashkv` has this hash too, but after a restart it reads the whole database instead.
 last_compaction_hash() { # UNIT: prints the log line
-  newest_json_lines 50000 "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value "$1")" |
-    grep -m 1 -F '"msg":"storing new hash"'
+  newest_lines_since_start "$1" | grep -m 1 -F '"msg":"storing new hash"'
 }

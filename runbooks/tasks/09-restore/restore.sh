@@ -117,6 +117,13 @@ wait_briefly_for_port() { # PORT
 
 # --from-survivor
 
+# After a start without quorum, the metric of the committed entries stays 0. But etcd logs the index in its write-ahead log.
+has_replayed() { # UNIT APPLIED COMMITTED: the metrics can have the form 1.2e+06
+  committed=$3
+  [ "$committed" != 0 ] || committed=$(newest_lines_since_start "$1" | sed -n '/"msg":"restarting local member"/ { s/.*"commit-index":\([0-9]*\).*/\1/p; q; }')
+  awk -v applied="$2" -v committed="$committed" 'BEGIN { exit !(committed + 0 > 0 && applied + 0 >= committed + 0) }'
+}
+
 # Shown as: wait until $1 has applied its write-ahead log
 wait_for_replay() { # UNIT METRICS_PORT: until etcd has applied all committed entries. That needs no quorum
   unit=$1 port=$2 tries=0 applied=''
@@ -125,7 +132,10 @@ wait_for_replay() { # UNIT METRICS_PORT: until etcd has applied all committed en
   while [ "$tries" -lt 100 ]; do
     # shellcheck disable=SC2046 # two numbers
     set -- $(metrics "$port" 's/^etcd_server_proposals_\(applied\|committed\)_total //p')
-    if [ "${1:-0}" != 0 ] && [ "$1" = "${2-}" ]; then
+    if [ $# != 2 ]; then
+      read_unit_state "$unit"
+      ! has_failed || break
+    elif has_replayed "$unit" "$@"; then
       trap - TERM
       return 0
     fi

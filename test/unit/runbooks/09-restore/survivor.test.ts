@@ -34,20 +34,31 @@ test('the copy of a survivor counts only until etcd writes to its database again
   assert.deepEqual([await savedAfterWriteAt(1999), await savedAfterWriteAt(2001)], ['record', ''])
 })
 
-test('the wait for a survivor ends only when it has applied every committed entry', async t => {
-  const { at, run, read, write } = sandbox(t)
-  const page = (applied: number, committed: number) =>
-    `etcd_server_proposals_applied_total ${applied}\netcd_server_proposals_committed_total ${committed}\n`
-  const pages = ['', page(0, 0), page(40, 900), page(899, 900), page(900, 900)]
-  for (const [turn, text] of pages.entries()) write(`work/${turn}`, text)
-  await run([
-    sh`
-      turn=0
-      pause() { turn=$((turn + 1)); }
-      metrics() { sed -n "$2" ${at('work')}/$turn; }
-      systemctl() { :; }
-      wait_for_replay etcd.service 2381
-      echo $turn`,
-  ])
-  assert.equal(read('printed'), '4\n')
-})
+const page = (applied: number | string, committed: number) =>
+  `etcd_server_proposals_applied_total ${applied}\netcd_server_proposals_committed_total ${committed}\n`
+const RESTART = '{"level":"info","msg":"restarting local member","commit-index":1200000}'
+
+for (const [when, unit, pages] of [
+  [
+    'has applied every committed entry',
+    'running',
+    ['', page(0, 0), page(40, 900), page(899, 900), page(900, 900)],
+  ],
+  ['has no quorum, and has reached the index in its log', 'running', [page(40, 0), page('1.2e+06', 0)]],
+  ['has crashed', 'auto-restart', ['']],
+] as const)
+  test(`the wait for a survivor ends when it ${when}`, async t => {
+    const { at, run, read, write } = sandbox(t)
+    for (const [turn, text] of pages.entries()) write(`work/${turn}`, text)
+    await run([
+      sh`
+        turn=0
+        pause() { turn=$((turn + 1)); }
+        metrics() { sed -n "$2" ${at('work')}/$turn; }
+        systemctl() { echo SubState=${unit} NRestarts=0; }
+        journalctl() { echo ${RESTART}; }
+        wait_for_replay etcd.service 2381 >&2
+        echo $turn`,
+    ])
+    assert.equal(read('printed'), `${pages.length - 1}\n`)
+  })
