@@ -4,7 +4,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { listEntry, peerEndpoint, probeTarget } from './member-list.ts'
 import { linksWithoutLeader } from './member-status.ts'
-import { type ClusterState, type Member, quorum, serving } from './state.ts'
+import { type ClusterState, type Member, quorum, runsWithoutData, serving } from './state.ts'
 import { commits, hasLeader, isStalled } from './writes.ts'
 
 /** The names of two members that cannot exchange raft messages. */
@@ -107,7 +107,9 @@ export const formQuorum = (members: { name: string }[], topology: Topology): boo
 
 /** The other members that commit writes, and have data to copy. */
 export const healthyWithout = (hosts: { name: string }[], { healthy }: Quorum): Member[] =>
-  healthy.filter(member => member.hasData && !hosts.some(({ name }) => name === member.name))
+  healthy.filter(
+    member => member.hasData && !runsWithoutData(member) && !hosts.some(({ name }) => name === member.name),
+  )
 
 /** Whether the other members have quorum. Both `11-members --replace` and each advice to run it ask this. */
 export const canBeReplaced = (hosts: { name: string }[], found: Quorum): boolean =>

@@ -30,6 +30,8 @@ type Facts = {
   /** These runbooks wrote etcd.service. */
   hasManagedUnit: boolean
   hasData: boolean
+  /** Its directory exists, but the database file is gone. */
+  lacksDatabase: boolean
   /** With a write-ahead log, a member knows its cluster. */
   hasWal: boolean
   /** The cluster has not formed yet, so its data has no value. */
@@ -75,6 +77,7 @@ const UNKNOWN: Facts = {
   isInstalled: false,
   hasManagedUnit: false,
   hasData: false,
+  lacksDatabase: false,
   hasWal: false,
   isBootstrapping: false,
   settingsTexts: {},
@@ -100,12 +103,16 @@ const readFacts = async (host: Host): Promise<Facts> => {
   const { cluster } = host
   const unmanaged = await unmanagedProcess(host)
   const etcdctl = unmanaged ? unmanagedEtcdctl(host, unmanaged) : ['etcdctl']
+  const snap = `${paths.dataDirectory(cluster, host)}/member/snap`
   const { binary, data, wal, texts, reading, ...facts } = await gather({
     service: host.unit(paths.UNIT),
     hasUnverifiedChange: hasUnverifiedChange(host, paths.UNIT),
     binary: host.file(paths.binary(cluster, 'etcd')),
     data: host.file(`${paths.dataDirectory(cluster, host)}/member`),
     wal: host.file(paths.walFilesDirectory(cluster, host)),
+    lacksDatabase: Promise.all([snap, `${snap}/db`].map(host.file)).then(([parent, db]) =>
+      Boolean(parent && !db),
+    ),
     bootstrapMarker: host.text(paths.bootstrapMarker(cluster, host)),
     operationMarker: readMarker(host),
     leftAt: host.text(paths.leftMarker).then(text => timeOfLeaving(text, host)),
@@ -211,9 +218,15 @@ export const startupTask = async ({ output, cluster }: Host): Promise<string | u
 export const hasManagedSettings = ({ settingsTexts }: Member): boolean =>
   Object.values(settingsTexts).some(text => text?.includes(MANAGED))
 
-/** The data directory was deleted while etcd runs. etcd serves from its open files for a while. */
+/** With another etcd.walBase in the inventory, the log is only in another place. */
+const lacksWal = (member: Member): boolean =>
+  !member.hasWal &&
+  paths.walFilesDirectory(member.cluster, member) ===
+    (member.settings?.['wal-dir'] || `${member.settings?.['data-dir']}/member/wal`)
+
+/** The database or the write-ahead log was deleted while etcd runs. etcd serves from its open files for a while. */
 export const runsWithoutData = (member: Member): boolean =>
-  !member.hasData &&
+  (!member.hasData || lacksWal(member) || member.lacksDatabase) &&
   member.isActive &&
   member.settings?.['data-dir'] === paths.dataDirectory(member.cluster, member) &&
   member.hasManagedUnit

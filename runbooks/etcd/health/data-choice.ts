@@ -5,13 +5,14 @@ import {
   refused,
   runbookCommand,
 } from '../../../lib/errors/problem.ts'
-import { except, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { hostsWhere } from '../../../lib/steps/host.ts'
 import { count, names } from '../../../lib/util/text.ts'
 import { differentHistories, type History } from '../cluster/histories.ts'
 import { clustersOf, isIn } from '../cluster/identity.ts'
-import { type ClusterState, hasManagedSettings, quorum } from '../cluster/state.ts'
+import { type ClusterState, hasManagedSettings, quorum, runsWithoutData } from '../cluster/state.ts'
 import { commits } from '../cluster/writes.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
+import { restoreFrom } from './data.ts'
 import { listsEveryMember } from './other-members.ts'
 
 // Where histories differ, each may have acknowledged writes that the others lack. So only the operator can choose.
@@ -30,7 +31,10 @@ const describe = ({ members, revision }: History): string => {
 const canAddOthers = async (state: ClusterState, { members }: History, hasAlarm: boolean) => {
   const list = state.lists.find(list => isIn(list, members[0]!))
   const voters = list?.members.filter(({ isLearner }) => !isLearner) ?? []
-  const healthy = await hostsWhere(members, one => one.status && one.hasData && (hasAlarm || commits(one)))
+  const healthy = await hostsWhere(
+    members,
+    one => one.status && one.hasData && !runsWithoutData(one) && (hasAlarm || commits(one)),
+  )
   return healthy.length >= quorum(Math.max(voters.length, state.members.length))
 }
 
@@ -51,10 +55,7 @@ const keep = async (
       'then restore the file that this command prints:',
       runbookCommand('09-restore', '--snapshot', 'FILE'),
     ]
-  if (!(await canAddOthers(state, kept, hasAlarm))) {
-    const without = listOption('--without', except(state.members, reachable(state.members)))
-    return [effect, runbookCommand('09-restore', '--from-survivor', listOption('--keep', sources), without)]
-  }
+  if (!(await canAddOthers(state, kept, hasAlarm))) return [effect, restoreFrom(sources)]
   // A member that is down blocks every join.
   const replaced = state.members.filter(one => others.includes(one) || (one.hasData && !one.status))
   return [

@@ -1,5 +1,10 @@
-import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
-import { onHost } from '../../../lib/ssh/arguments.ts'
+import {
+  type Advice,
+  listOption,
+  type Problem,
+  refused,
+  runbookCommand,
+} from '../../../lib/errors/problem.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -64,6 +69,7 @@ export const survivorsOf = ({ members }: ClusterState): Promise<Member[]> =>
     members,
     async member =>
       member.hasData &&
+      (member.hasWal || !member.lacksDatabase) &&
       (member.hasWal || !isJoining(member)) &&
       (await lastDataFault(member)) !== 'a corrupt database',
   )
@@ -77,6 +83,17 @@ export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
   !member.hasUnverifiedChange &&
   Boolean(await loadedRevision(member))
 
+/** The restore that keeps the newest data of these members, also while other members have quorum. */
+export const restoreFrom = (members: Member[]): Advice => {
+  const away = members[0]!.cluster.members.filter(member => member.unreachable)
+  return runbookCommand(
+    '09-restore',
+    '--from-survivor',
+    listOption('--keep', members),
+    listOption('--without', away),
+  )
+}
+
 const saveAndRestore = ({ name }: Member): Advice => [
   'save the keys now, because etcd will soon exit:',
   runbookCommand('08-backup', '--now', '--limit', name),
@@ -84,16 +101,15 @@ const saveAndRestore = ({ name }: Member): Advice => [
   runbookCommand('09-restore', '--snapshot', 'latest'),
 ]
 
-/** The advice if the quorum needs a member that serves without its data directory. 11-members would refuse to stop it. */
+/** The advice if the quorum needs a member that serves without its files. 11-members would refuse to stop it. */
 export const ifQuorumLacksData = (state: ClusterState): Advice => {
   const withoutData = serving(state).filter(runsWithoutData)
-  const intact = serving(state).filter(member => member.hasData)
-  if (!withoutData[0] || intact.length >= quorum(state.members.length)) return
-  if (!intact.length) return saveAndRestore(withoutData[0])
+  if (!withoutData[0] || serving(state).length - withoutData.length >= quorum(state.members.length)) return
+  const withDatabase = serving(state).filter(member => member.hasData && !member.lacksDatabase)
+  if (!withDatabase.length) return saveAndRestore(withoutData[0])
   return [
-    `the quorum needs ${names(withoutData)}, where etcd will soon exit. Stop it now. status then prints the recovery with the data of ${names(intact)}:`,
-    withoutData.map(member => onHost(member, `systemctl stop ${UNIT}`)),
-    runbookCommand('status'),
+    `the quorum needs ${names(withoutData)}, where etcd cannot restart. Restore the cluster from the data of ${names(withDatabase)}:`,
+    restoreFrom(withDatabase),
   ]
 }
 
@@ -102,6 +118,9 @@ const ifNotReplaceable = async (member: Member): Promise<Advice> =>
   ((await hasQuorum(member.cluster))
     ? ['first repair the other members, then run:', runbookCommand('status')]
     : saveAndRestore(member))
+
+const deletedPart = ({ hasData, hasWal }: Member) =>
+  hasData ? (hasWal ? 'database' : 'write-ahead log') : 'data directory'
 
 /** The member cannot rejoin with its data. For a stopped member without quorum, `lostData` has the advice instead. */
 export const mustBeReplaced = async (member: Member): Promise<Problem | undefined> => {
@@ -113,7 +132,7 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
     runbookCommand('11-members', '--replace', name),
   ]
   if (runsWithoutData(member))
-    return refused(`${name} runs, but its data directory is deleted. It cannot restart.`, {
+    return refused(`${name} runs, but its ${deletedPart(member)} is deleted. It cannot restart.`, {
       kind: 'member-down',
       next: (await canJoin()) ? replace : await ifNotReplaceable(member),
     })

@@ -2,7 +2,7 @@ import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import { except, type Host, onAll } from '../../../lib/steps/host.ts'
 import { hasWritesOf } from '../../etcd/cluster/data-comparison.ts'
 import { hasQuorum } from '../../etcd/cluster/quorum.ts'
-import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMembers, runsWithoutData } from '../../etcd/cluster/state.ts'
 import { survivorsOf } from '../../etcd/health/data.ts'
 import { stopMember } from '../../etcd/service/replace-data.ts'
 import { cannotRestore } from './checks.ts'
@@ -21,6 +21,7 @@ export async function cannotKeep(run: RestoreRun) {
   const name = run.options.own.list('keep').join(', ')
   const kept = (await survivorsOf(state)).find(member => isKept(run, member))
   if (!kept) return refused(`There is no usable data on ${name}`, { next: runbookCommand('status') })
+  if (state.members.some(runsWithoutData)) return
   const others = except(state.members, [kept])
   const results = await onAll(others, other =>
     Promise.all([hasWritesOf(kept, other), hasWritesOf(other, kept)]),

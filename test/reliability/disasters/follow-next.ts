@@ -103,6 +103,7 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
     if (error) record(error)
     const done = !error && afterwards && (await site.runOnHosts?.(afterwards))
     if (done) count(done)
+    if (!error && afterwards) queue = runbooksIn({ message: command, next: afterwards })
     if (error && (await statusKnowsBetter(site, error, commands))) error = undefined
   }
 }

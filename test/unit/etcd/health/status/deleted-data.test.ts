@@ -36,7 +36,7 @@ test('a member that serves without its data is replaced if the others have a quo
 test('if the quorum needs that member, no finding advises 11-members, which would refuse', async () => {
   const all = await adviceWith({ etcd1: deleted(0), etcd3: lost(2) })
   assert.equal(all.length, 2)
-  for (const advice of all) assert.match(advice, /\nssh 10.0.0.11 systemctl stop etcd.service\n.*status.ts$/)
+  for (const advice of all) assert.match(advice, /^(?!.*11-members).*--from-survivor --keep etcd2$/s)
 })
 
 test('if no member has its data, none is stopped before a backup', async () => {
@@ -44,3 +44,13 @@ test('if no member has its data, none is stopped before a backup', async () => {
   assert.equal(all.length, 3)
   for (const advice of all) assert.match(advice, /save the keys now.*08-backup.ts --now --limit etcd1\n/s)
 })
+
+for (const [part, files] of Object.entries<Overrides['files']>({
+  'write-ahead log': { '/var/lib/etcd/etcd1.etcd/member/wal': undefined! },
+  database: { '/var/lib/etcd/etcd1.etcd/member/snap': {} },
+}))
+  test(`a member that serves without its ${part} is replaced, and does not count for another replacement`, async () => {
+    const etcd1 = { ...deleted(0), files }
+    assert.match((await adviceWith({ etcd1 })).join(), /--replace etcd1$/)
+    assert.doesNotMatch((await adviceWith({ etcd1, etcd2: deleted(1) })).join(), /--replace/)
+  })
