@@ -5,12 +5,12 @@ import {
   refused,
   runbookCommand,
 } from '../../../lib/errors/problem.ts'
-import { hostsWhere } from '../../../lib/steps/host.ts'
+import { except } from '../../../lib/steps/host.ts'
 import { count, names } from '../../../lib/util/text.ts'
 import { differentHistories, type History } from '../cluster/histories.ts'
-import { clustersOf, isIn } from '../cluster/identity.ts'
-import { type ClusterState, hasManagedSettings, quorum, runsWithoutData } from '../cluster/state.ts'
-import { commits } from '../cluster/writes.ts'
+import { clustersOf } from '../cluster/identity.ts'
+import { canBeReplaced, readQuorum } from '../cluster/quorum.ts'
+import { type ClusterState, hasManagedSettings, quorum } from '../cluster/state.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
 import { restoreFrom } from './data.ts'
 import { listsEveryMember } from './other-members.ts'
@@ -27,16 +27,10 @@ const describe = ({ members, revision }: History): string => {
   return `${names(members)} (revision ${revision}${status ? keys : ', no leader'})`
 }
 
-/** A majority of both the inventory and the member list can add the other members again, without an outage. */
-const canAddOthers = async (state: ClusterState, { members }: History, hasAlarm: boolean) => {
-  const list = state.lists.find(list => isIn(list, members[0]!))
-  const voters = list?.members.filter(({ isLearner }) => !isLearner) ?? []
-  const healthy = await hostsWhere(
-    members,
-    one => one.status && one.hasData && !runsWithoutData(one) && (hasAlarm || commits(one)),
-  )
-  return healthy.length >= quorum(Math.max(voters.length, state.members.length))
-}
+/** Whether `11-members --replace` can add all other members again. A restore by hand leaves a list with too few members. */
+const canAddOthers = async (state: ClusterState, { members }: History) =>
+  members.length >= quorum(state.members.length) &&
+  canBeReplaced(except(state.members, members), await readQuorum(state))
 
 const keep = async (
   state: ClusterState,
@@ -55,7 +49,7 @@ const keep = async (
       'then restore the file that this command prints:',
       runbookCommand('09-restore', '--snapshot', 'FILE'),
     ]
-  if (!(await canAddOthers(state, kept, hasAlarm))) return [effect, restoreFrom(sources)]
+  if (!(await canAddOthers(state, kept))) return [effect, restoreFrom(sources)]
   // A member that is down blocks every join.
   const replaced = state.members.filter(one => others.includes(one) || (one.hasData && !one.status))
   return [

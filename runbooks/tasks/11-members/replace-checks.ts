@@ -124,7 +124,10 @@ export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined>
   if (!state.lists.length || !canBeReplaced(hosts, found))
     return refuse('the other members are not a healthy majority', {
       because: `${quorum(found.voters)} other members must commit writes, and be connected to each other. Healthy now: ${names(healthy) || 'none'}`,
-      next: found.healthy.length < found.voters || found.cutLinks.length ? STATUS : tooFew,
+      next:
+        found.healthy.length < Math.max(found.voters, state.members.length) || found.cutLinks.length
+          ? STATUS
+          : tooFew,
     })
 
   const histories = await differentHistories(state, await hasCorruptAlarm(state))

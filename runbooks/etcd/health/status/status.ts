@@ -1,9 +1,8 @@
 import { adviceLines, runbookCommand } from '../../../../lib/errors/advice.ts'
 import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
-import { sharingAnId } from '../../cluster/copied-data.ts'
 import { inspect, serving } from '../../cluster/state.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
-import { type Findings, fail, onEach, unreachableHost, warn } from '../finding.ts'
+import { type Findings, onEach, unreachableHost, warn } from '../finding.ts'
 import { isServing, memberFindings, withLastResort } from '../members.ts'
 import { deletedCertificates, expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
@@ -16,6 +15,7 @@ import {
   versions,
   wrongInventory,
 } from './drift.ts'
+import { withDataChoice, withoutEffectsOfCopy } from './effects.ts'
 import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
 import { backendDown, loadBalancerHealth, otherServers, virtualIpHolders } from './load-balancers.ts'
 import type { ClusterReading } from './read.ts'
@@ -41,8 +41,6 @@ import type { Finding, Status } from './table.ts'
 /** These runbooks need quorum. For an urgent finding, 11 and 12 can be the way to regain it. */
 const NEEDS_QUORUM = { fail: /^(10|13|14)-/, warn: /^(06|1[0-4])-/ }
 
-const EFFECTS_OF_COPY = /^(member-down|member-unasked|no-leader|stalled|unhealthy|peer-disconnected)$/
-
 /** Replaces advice that cannot work without quorum. */
 const postponed = (finding: Finding): Finding =>
   adviceLines(finding.next).some(line => 'runbook' in line && NEEDS_QUORUM[finding.level].test(line.runbook))
@@ -51,25 +49,6 @@ const postponed = (finding: Finding): Finding =>
         next: ['this needs quorum. First fix the other findings, then run:', runbookCommand('status')],
       }
     : finding
-
-/** Different data causes these findings. Their advice would make the choice for the operator. */
-const EFFECTS_OF_DIFFERENT_DATA =
-  /^(member-down|member-unasked|no-leader|stalled|unhealthy|peer-disconnected|missing-member|cluster-set-back)$/
-
-const BLOCKS_CHOICE =
-  /^(host-unreachable|interrupted|former-member|unknown-member|unmanaged-etcd|other-cluster|version|disk|backup-directory|deleted-certificate)$/
-
-/** Puts the choice between different data in the place of its effects. Only faults that block every choice come earlier. */
-const withDataChoice = (findings: Finding[], { differentData, histories, machines }: Reading): Finding[] => {
-  if (!differentData) return findings
-  const involved = histories.flatMap(({ members }) => members.map(({ name }) => name))
-  const others = findings.filter(
-    ({ kind, host }) => !EFFECTS_OF_DIFFERENT_DATA.test(kind) || (host && !involved.includes(host)),
-  )
-  const blocks = (finding: Finding) => machines.includes(finding) || BLOCKS_CHOICE.test(finding.kind)
-  const choice = fail(differentData.kind!, differentData.message, differentData.details.next)
-  return [...others.filter(blocks), choice, ...others.filter(finding => !blocks(finding))]
-}
 
 /** All findings. Urgent findings come first, and causes come before their effects. */
 const findingsIn = (cluster: Reading): Finding[] => {
@@ -84,10 +63,6 @@ const findingsIn = (cluster: Reading): Finding[] => {
   const first = [...wrongInventory(cluster)]
   const isRepeated = ({ message }: Finding) =>
     [...first, ...cluster.machines].some(finding => finding.message === message)
-  const sharing = first.some(({ kind }) => kind === 'copied-data') ? sharingAnId(state) : []
-  const isEffectOfCopy = ({ kind, host }: Finding) =>
-    EFFECTS_OF_COPY.test(kind) &&
-    sharing.some(({ name }) => name === (host ?? name) || kind === 'peer-disconnected')
   // An edit of the inventory needs no quorum.
   const keepsAdvice = (finding: Finding) =>
     cluster.hasQuorum || (finding.level === 'fail' && first.includes(finding))
@@ -129,10 +104,13 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...missingBackup(cluster),
     ...missingCopy(cluster),
   ]
-    .filter(finding => isVerified(finding, cluster) && !isEffectOfCopy(finding))
+    .filter(finding => isVerified(finding, cluster))
     .map(finding => (keepsAdvice(finding) ? finding : postponed(finding)))
   const urgent = all.filter(({ level }) => level === 'fail')
-  return [...withDataChoice(urgent, cluster), ...all.filter(({ level }) => level === 'warn')]
+  return [
+    ...withDataChoice(withoutEffectsOfCopy(urgent, cluster), cluster),
+    ...all.filter(({ level }) => level === 'warn'),
+  ]
 }
 
 /** Starts again without a host that becomes unreachable during the read. The other hosts' answers are cached. */

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import backup from '../../../../runbooks/08-backup.ts'
+import members from '../../../../runbooks/11-members.ts'
 import status from '../../../../runbooks/status.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { lose, secured } from '../../runbooks/promises/fixture.ts'
@@ -91,5 +92,6 @@ test('08-backup does not go back to a directory with older backups, but accepts 
   const w = await secured([], answering(answers))
   Object.assign(answers, savingElsewhere(manifestAt('09:00')))
   await assert.rejects(w.run(backup), OLD_DIRECTORY)
+  await assert.rejects(w.run({ ...members, script: async () => {} }), OLD_DIRECTORY)
   await w.run(backup, ['--dry-run'], { ...w.demo, backup: { ...w.demo.backup, directory: '/srv/third' } })
 })

@@ -1,0 +1,40 @@
+import { sharingAnId } from '../../cluster/copied-data.ts'
+import { fail } from '../finding.ts'
+import type { ClusterReading } from './read.ts'
+import type { Finding } from './table.ts'
+
+// A member with copied or different data seems to have many faults. The advice for those would not help, or would lose data.
+
+const SYMPTOMS = ['member-down', 'member-unasked', 'no-leader', 'stalled', 'unhealthy', 'peer-disconnected']
+
+/** Every choice is refused until these faults are repaired. */
+const BLOCKERS = [
+  ...['unreadable', 'host-unreachable', 'interrupted', 'disk', 'mount', 'clock', 'deleted-certificate'],
+  ...['former-member', 'unknown-member', 'unmanaged-etcd', 'other-cluster', 'version', 'backup-directory'],
+]
+
+const isAbout = ({ host }: Finding, members: { name: string }[]): boolean =>
+  members.some(({ name }) => name === (host ?? name))
+
+/** Leaves out the symptoms of hosts that have the same member ID. */
+export const withoutEffectsOfCopy = (findings: Finding[], { state }: ClusterReading): Finding[] => {
+  if (!findings.some(({ kind }) => kind === 'copied-data')) return findings
+  const isEffect = (finding: Finding) =>
+    finding.kind === 'peer-disconnected' ||
+    (SYMPTOMS.includes(finding.kind) && isAbout(finding, sharingAnId(state)))
+  return findings.filter(finding => !isEffect(finding))
+}
+
+/** Puts the choice between different data in the place of its symptoms. */
+export const withDataChoice = (
+  findings: Finding[],
+  { differentData, histories }: ClusterReading,
+): Finding[] => {
+  if (!differentData) return findings
+  const involved = histories.flatMap(({ members }) => members)
+  const effects = [...SYMPTOMS, 'missing-member', 'cluster-set-back']
+  const others = findings.filter(finding => !effects.includes(finding.kind) || !isAbout(finding, involved))
+  const blocks = ({ kind }: Finding) => BLOCKERS.includes(kind)
+  const choice = fail(differentData.kind!, differentData.message, differentData.details.next)
+  return [...others.filter(blocks), choice, ...others.filter(finding => !blocks(finding))]
+}
