@@ -1,7 +1,7 @@
 import { firstFailure } from '../../../lib/errors/problem.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import { type Member, membersOf } from '../../etcd/cluster/state.ts'
-import { hasUnfinishedRestore } from '../../etcd/cluster/unfinished-operation.ts'
+import { mustResumeRestore } from '../../etcd/cluster/unfinished-operation.ts'
 import { needsChoice } from '../../etcd/health/data-choice.ts'
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 import {
@@ -35,7 +35,7 @@ export const SKIPPED_GUARDS: Exception<'fetch' | 'accept-record'>[] = [
       text: 'in an unfinished restore or with different data, if a TLS file is unusable',
       holds: async (state, { members }) =>
         Boolean(await firstFailure(reachable(membersOf(state, members)).map(unusableFile))) &&
-        (hasUnfinishedRestore(state) || (await needsChoice(state))),
+        (mustResumeRestore(state) || (await needsChoice(state))),
     },
     reason: 'A restore needs that file.',
   },

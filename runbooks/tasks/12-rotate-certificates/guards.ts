@@ -1,6 +1,6 @@
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { hasUnfinishedRestore } from '../../etcd/cluster/unfinished-operation.ts'
+import { mustResumeRestore } from '../../etcd/cluster/unfinished-operation.ts'
 import { type Exception, repairsEtcdctl } from '../../etcd/launcher/exceptions.ts'
 import { CA_KINDS, isCaExpired } from '../../etcd/pki/ca.ts'
 import { isFinishing, isRotating } from '../../etcd/pki/ca-lifecycle.ts'
@@ -29,7 +29,7 @@ export const SKIPPED_GUARDS: Exception<never>[] = [
     when: {
       text: 'in an unfinished restore, if a CA has expired',
       holds: async state =>
-        hasUnfinishedRestore(state) && (await hostsWhere(state.members, hasExpiredCa)).length > 0,
+        mustResumeRestore(state) && (await hostsWhere(state.members, hasExpiredCa)).length > 0,
     },
     reason: 'The restore cannot resume without a new CA.',
   },

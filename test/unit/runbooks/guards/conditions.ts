@@ -188,6 +188,14 @@ export const ROWS: Record<string, Row[]> = {
       given: after(stoppedByRestore, w => w.write('etcd2', paths.pair('peer').certificate, '')),
       changesOnly: [/^etcd2 .etc.etcd.ssl.peer\//, RECORDS],
     },
+    {
+      claim: 'a damaged marker file counts as a restore',
+      given: after(stop, w => {
+        w.write('etcd1', paths.operationMarker(w.demo, w.demo.members[0]!), '\0')
+        w.write('etcd2', paths.pair('peer').certificate, '')
+      }),
+      changesOnly: [/^etcd2 .etc.etcd.ssl.peer\//, RECORDS],
+    },
     STILL_REFUSED,
   ],
   '05-pki if etcdctl fails because of a certificate': [
