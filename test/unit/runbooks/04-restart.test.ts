@@ -81,8 +81,9 @@ test('deleted settings are written again, and only a running member restarts to 
   const w = await started()
   const texts = () => [...w.machines.values()].map(({ files }) => files.get(configFile)?.text)
   const before = texts()
-  for (const name of ['etcd2', 'etcd3']) w.machines.get(name)!.files.delete(configFile)
-  w.machines.get('etcd3')!.runs = false
+  const [, etcd2, etcd3] = demo.members.map(({ machine }) => w.machines.get(machine)!)
+  for (const { files } of [etcd2!, etcd3!]) files.delete(configFile)
+  etcd3!.runs = false
   await assert.rejects(w.run(cluster), { exit: 5, message: /etcd3 holds the data of an etcd/ })
   w.write('etcd3', backupScript(demo), '')
   await w.run(cluster)
