@@ -36,13 +36,20 @@ const withoutManifest = (place: string, directory: string, files: string[]) => {
 export const unlistedOnMember = async (host: Host): Promise<Problem | undefined> => {
   const { cluster, name } = host
   if (host.unreachable) return warning(`${name} is unreachable, so its backups are not listed`)
-  const output = await host.output(listManifests(cluster))
+  const [output, installed] = await Promise.all([
+    host.output(listManifests(cluster)),
+    installedPath(host, 'DIRECTORY').catch(() => false),
+  ])
   if (output === undefined || output.endsWith('unread'))
     return warning(`Cannot read all backups on ${name}, ${LEFT_OUT}`, {
       next: [
         'to see the error:',
         onHost(host, `grep -R --include=*.json revision ${quote(backupDirectory(cluster))}`),
       ],
+    })
+  if (installed === false)
+    return warning(`Cannot read where ${name} saves its backups, ${LEFT_OUT}`, {
+      next: 'check that backup.directory in your inventory is current',
     })
   const good = goodBackups(cluster, output).map(({ file }) => file)
   const snapshots = linesOf(output).flatMap(line => /^snapshot (.+)/.exec(line)?.[1] ?? [])
@@ -92,7 +99,8 @@ const unlistedCopies = async (cluster: Cluster) => {
 /** The members whose backup program saves to another directory than the inventory's, each with its newest backup there. */
 export const otherDirectories = async (cluster: Cluster) => {
   const found = await onAll(reachable(cluster.members), async host => {
-    const directory = await installedPath(host, 'DIRECTORY')
+    // `unlistedOnMember` reports a failed read.
+    const directory = await installedPath(host, 'DIRECTORY').catch(() => undefined)
     if (!directory?.endsWith(`/${cluster.name}`) || directory === backupDirectory(cluster)) return []
     const [newest] = goodBackups(cluster, await host.output(listManifests(cluster, directory)))
     return [{ host, directory, newest }]

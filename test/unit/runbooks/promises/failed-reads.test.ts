@@ -57,6 +57,9 @@ const disarming = async (): Promise<Scenario> => {
   return { w, run: () => w.run(maintenance, ['--confirm']), before: 'alarm disarm', from: 'Disarm' }
 }
 
+const withEqualHashes = () =>
+  restorable(3, undefined, { query: (_, query) => (query.includes('hashkv') ? '"hash":1' : undefined) })
+
 const SCENARIOS: Record<string, () => Promise<Scenario>> = {
   'a restart': () => rolling(10e6),
   'a restart with a large database': () => rolling(1e9),
@@ -71,13 +74,11 @@ const SCENARIOS: Record<string, () => Promise<Scenario>> = {
     return { w, run: () => w.run(reboot), before: 'systemctl reboot' }
   },
   'a removal': async () => {
-    const w = restorable()
+    const w = withEqualHashes()
     return { w, run: () => w.join(smaller(w)), before: 'systemctl stop' }
   },
   'a replacement': async () => {
-    const w = restorable(3, undefined, {
-      query: (_, query) => (query.includes('hashkv') ? '"hash":1' : undefined),
-    })
+    const w = withEqualHashes()
     return { w, run: () => w.join(w.cluster, ['--replace', 'etcd2']), before: 'systemctl stop' }
   },
   'a defragmentation': async () => {
@@ -121,6 +122,10 @@ const HARMLESS: [read: RegExp, reason: string][] = [
   [/client_keys/, 'The usual run also lacks this answer, and warns about Patroni.'],
   [/survivor.*member_status/, 'probe_commit replaces it: see the test below.'],
   [/survivor.*revoked\.crl/, 'The lists of the other members also show a machine that left.'],
+  [/survivor.*log_header/, 'The member counts as a voter, which can only prevent the restore.'],
+  [/backup is chosen.*base64 .*revoked\.crl/, 'host.file reads the same file, and throws.'],
+  [/\|\| echo broken$/, 'The script answers each failure with "broken".'],
+  [/(upgrade|removal).*\^DIRECTORY=/, 'It only checks the directory for later backups.'],
   [/"cluster-id"/, 'Backups with any ID count, and the use of a backup has a warning.'],
   [/: ls \S+\.db$/, 'The snapshot is copied again.'],
 ]
@@ -145,6 +150,8 @@ const observe = async ({ w, run, before, from = '' }: Scenario, failing?: string
   assert.ok(end instanceof Reached || (failing && end instanceof Problem), `${failing}: ${end}`)
   const signs = w.events.flatMap(event => {
     if (event.event === 'output' && event.line.startsWith('waiting')) return event.line
+    // After this note, the operator must type the cluster's name.
+    if (event.event === 'note' && event.kind === 'writes-at-risk') return event.message
     return event.event === 'warning' ? event.message : []
   })
   return { reads, signs: end instanceof Problem ? [...signs, end.message] : signs }
