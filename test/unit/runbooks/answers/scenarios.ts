@@ -70,9 +70,14 @@ type Data = ReturnType<typeof restorable>
 
 /** A run on a cluster whose simulation follows the data. Each member has a backup. */
 const withData =
-  (run: (w: Data) => Promise<unknown>, cause?: (w: Data) => unknown, answers?: Scenario['answers']) =>
+  (
+    run: (w: Data) => Promise<unknown>,
+    cause?: (w: Data) => unknown,
+    answers?: Scenario['answers'],
+    size = 3,
+  ) =>
   async (): Promise<Scenario> => {
-    const w = restorable()
+    const w = restorable(size)
     for (const [at, { name }] of w.cluster.members.entries())
       w.addBackup(name, snapshotOf(at + 1, { clusterId: '1', revision: 3 + at }))
     await cause?.(w)
@@ -139,6 +144,7 @@ const checks = (check: (member: Member, run: Run) => unknown[]): Runbook => ({
 })
 
 const TRY = { 'change ': {} }
+const KEYS = { '/conflicts': '0', '/bytes': '9', ...pick('list_keys', '/request-bytes'), ...TRY }
 const OLDER = { 'etcd.version': '3.5.33' }
 
 /** Each runbook and mode, in the states that lead to other reads. */
@@ -240,12 +246,25 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
     w => w.restore(['--from-survivor']),
     w => lose(w, 'etcd2', 'etcd3'),
   ),
-  '09-restore --keys': withData(w => w.restore(['--keys', '/a/', '--snapshot', 'latest']), undefined, {
-    '/conflicts': '0',
-    '/bytes': '9',
-    ...pick('list_keys', '/request-bytes'),
-    ...TRY,
+  '09-restore --from-survivor with two survivors': withData(
+    w => w.restore(['--from-survivor']),
+    w => {
+      lose(w, 'etcd3', 'etcd4', 'etcd5')
+      w.survivorRevisions['etcd2'] = 8
+    },
+    undefined,
+    5,
+  ),
+  '09-restore with another backup.directory': withData(w => w.restore(['--snapshot', 'latest']), undefined, {
+    'sed -n s/^DIRECTORY=': '/srv/backups/demo',
+    '/srv/backups/demo': JSON.stringify(snapshotOf(9, { clusterId: '1', revision: 9 }).manifest),
   }),
+  '09-restore --database': withData(
+    w => w.restore(['--all-keys', '--database', 'etcd3:/old/db']),
+    w => w.write('etcd3', '/old/db', 'keys'),
+    KEYS,
+  ),
+  '09-restore --keys': withData(w => w.restore(['--keys', '/a/', '--snapshot', 'latest']), undefined, KEYS),
   '09-restore --revision list': withData(w => w.restore(['--keys', '/a/', '--revision', 'list']), undefined, {
     ...pick('list_keys'),
     ...TRY,
