@@ -2,13 +2,14 @@ import { listOption, type Problem, refused, runbookCommand } from '../../../lib/
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { UNIT } from '../inventory/paths.ts'
-import { copiedEntry, hostOf } from './member-list.ts'
+import { copiedEntry, hasPeerEndpoint, peerEndpoint } from './member-list.ts'
 import { type ClusterState, type Member, quorum, serving } from './state.ts'
 
 // A host that has a copy of another member's data runs with that member's ID.
 // The peers then send each message to only one of the two hosts.
 
-const originalOf = (copy: Member): Member | undefined => hostOf(copy.cluster, copiedEntry(copy)!)
+const originalOf = (copy: Member): Member | undefined =>
+  copy.cluster.members.find(other => hasPeerEndpoint(peerEndpoint(other), copiedEntry(copy)!))
 
 const withSameId = (members: Member[]): Member[] =>
   members.filter(one => one.id && members.some(other => other !== one && other.id === one.id))
@@ -26,11 +27,15 @@ export const copiedData = (members: Member[]): Problem | undefined => {
   const copies = members.filter(member => copiedEntry(member))
   if (!copies[0]) return
   const { cluster } = copies[0]
+  const tooFew = tooFewIds(cluster)
+  if (tooFew) return tooFew
   const running = copies.filter(copy => copy.hasProcess || copy.service.ActiveState === 'activating')
   const others = cluster.members.filter(member => !copies.includes(member))
-  const stopped = others.filter(member => member.hasData && !member.hasProcess)
+  const stopped = others.filter(member => member.hasWal && !member.hasProcess)
   const isMajority = (voters: Member[]) =>
-    voters.filter(one => one.hasData && others.includes(one)).length >= quorum(cluster.members.length)
+    voters.filter(one => one.hasWal && others.includes(one)).length >= quorum(cluster.members.length)
+  // Without quorum, other faults may remain after these steps. Their findings have the restore.
+  if (!cluster.lists.length && (!isMajority(others) || !(running.length || stopped.length))) return
   const facts = copies.map(
     copy => `${copy.name} has a copy of the data of ${originalOf(copy)?.name ?? 'another member'}`,
   )
@@ -54,7 +59,7 @@ export const copiedData = (members: Member[]): Problem | undefined => {
   })
 }
 
-/** So many hosts have the same ID that the different IDs are not a majority. Without a member list, the original is unknown. */
+/** So many hosts have the same ID that the different IDs are not a majority. */
 export const tooFewIds = ({ members, lists }: ClusterState): Problem | undefined => {
   if (lists.length || members.some(member => member.operationMarker)) return
   if (new Set(members.map(({ id, name }) => id ?? name)).size >= quorum(members.length)) return

@@ -31,7 +31,7 @@ const isAt = (host: Host, entry: ListedMember): boolean => hasPeerEndpoint(peerE
 /** The entry whose ID this host has, although its peer URL shows that it belongs to another host. */
 export const copiedEntry = (
   member: Member,
-  entries = entriesOf(member.cluster),
+  entries = [...entriesOf(member.cluster), ...member.cluster.sharedEntries],
 ): ListedMember | undefined => {
   const entry = entries.find(({ id }) => id === member.id)
   if (!entry || isAt(member, entry)) return

@@ -52,6 +52,10 @@ log_header() { # WAL_DIRECTORY: prints the first bytes of the write-ahead log, i
   [ -f "$1" ] && timeout 2 od -An -v -tx1 -w80 -N80 "$1"
 }
 
+stored_peer_url() { # DATABASE DECIMAL_ID: etcd stores each entry of the member list as JSON
+  timeout 10 grep -D skip -aom 1 "{\"id\":$2,\"peerURLs\":.\"[^\"]*" "$1" | head -n 1 | cut -d '"' -f 6
+}
+
 # `alarm list` changes no key, but goes through the raft log like a write. So it finds a hung disk even on an idle cluster.
 # Prints the alarms; or `stalled` if the member does not commit; or `unknown` if etcdctl cannot ask the member.
 probe_commit() { # CLIENT_PORT METRICS_PORT ETCDCTL...

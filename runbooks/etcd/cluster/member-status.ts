@@ -1,11 +1,11 @@
-import { asWord, HEX_ID, hasForm, VERSION } from '../../../lib/steps/answers.ts'
+import { asWord, HEX_ID, hasForm, VERSION, validUrls } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
 import { type Flags, quotaLimit } from '../config/etcd-yaml.ts'
 import { flagsIn } from '../config/styles.ts'
-import { settingsFiles, walFilesDirectory } from '../inventory/paths.ts'
-import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
+import { dataDirectory, settingsFiles, walFilesDirectory } from '../inventory/paths.ts'
+import { type ListedMember, type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */
 export type MemberStatus = {
@@ -130,4 +130,11 @@ export const idsInLog = async (host: Host): Promise<{ id?: string; clusterId?: s
       ?.slice(1)
       .map(varintToHex) ?? []
   return { id, clusterId }
+}
+
+/** The entry for this ID in a member's database, without its name. It needs no running etcd, but can read the whole file. */
+export const storedEntry = async (host: Host, id: string): Promise<ListedMember> => {
+  const database = `${dataDirectory(host.cluster, host)}/member/snap/db`
+  const url = await host.output(sh`stored_peer_url ${database} ${BigInt(`0x${id}`).toString()}`)
+  return { id, name: '', peerUrls: validUrls(url), clientUrls: [], isLearner: false }
 }

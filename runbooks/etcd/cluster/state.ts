@@ -9,10 +9,16 @@ import { type Flags, TLS_PHASES, type TlsPhase, tlsPhaseOf } from '../config/etc
 import { flagsIn, styleIn } from '../config/styles.ts'
 import type { EtcdStyle } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
-import { type MemberList, readMemberList } from './etcdctl-json.ts'
+import { type ListedMember, type MemberList, readMemberList } from './etcdctl-json.ts'
 import { groupByCluster } from './groups.ts'
 import { type MarkerFile, readMarker } from './marker.ts'
-import { idsInLog, type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
+import {
+  idsInLog,
+  type MemberStatus,
+  statusFromEtcdctl,
+  statusFromMetrics,
+  storedEntry,
+} from './member-status.ts'
 import { type UnmanagedProcess, unmanagedEtcdctl, unmanagedProcess } from './unmanaged-process.ts'
 
 /** What is on a member's host. On an unreachable host everything is false or empty, so check `unreachable` first. */
@@ -67,6 +73,8 @@ export type ClusterState = Omit<Cluster, 'members'> & {
   members: Member[]
   /** The member list of each cluster in `clustersOf`, so the largest comes first. Empty without a leader. */
   lists: MemberList[]
+  /** Only without a member list: the entry of each ID that several hosts have. Its peer URL shows the original. */
+  sharedEntries: ListedMember[]
 }
 
 const UNKNOWN: Facts = {
@@ -153,7 +161,7 @@ const readMember = async (host: Host, state: ClusterState): Promise<Member> => {
 
 /** Reads all members, each with one script. If nothing was changed since the last call, no host is asked again. */
 export const inspect = async (cluster: Cluster): Promise<ClusterState> => {
-  const state: ClusterState = { ...cluster, members: [], lists: [] }
+  const state: ClusterState = { ...cluster, members: [], lists: [], sharedEntries: [] }
   state.members = await onAll(cluster.members, host => readMember(host, state))
   state.lists = groupByCluster(state.members).flatMap(
     group => group.find(({ status }) => status?.list)?.status?.list ?? [],
@@ -168,6 +176,10 @@ export const inspect = async (cluster: Cluster): Promise<ClusterState> => {
     const old = readMemberList(await host?.output(sh`${etcdctl} member list -w json`))
     if (old) state.lists = [old]
   }
+  const repeats = state.members.filter(
+    (one, at, all) => one.id && all.findIndex(({ id }) => id === one.id) < at,
+  )
+  if (!state.lists.length) state.sharedEntries = await onAll(repeats, one => storedEntry(one, one.id!))
   return state
 }
 

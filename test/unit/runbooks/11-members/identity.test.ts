@@ -92,3 +92,14 @@ test('if all members have the data of one member, status advises a restore', asy
   // The restore refuses while a majority could vote.
   assert.equal((await possibleVoters(await inspect(await clusterWith(onAllMembers(each))))).length, 1)
 })
+
+test('without quorum, the database shows the original, and status does not advise to start the copy', async () => {
+  const stopped = { ...DOWN, units: { 'etcd.service': { ActiveState: 'inactive' } } }
+  const outputs = { log_header: '08 01 10 05 1a 04 08 02 10 07', stored_peer_url: 'https://10.0.0.12:2380' }
+  const [first] = await findings({
+    etcd1: { ...stopped, outputs },
+    etcd2: { ...stopped, outputs },
+    etcd3: stopped,
+  })
+  assert.match(first!, /^copied-data: .*04-cluster.ts --limit etcd2,etcd3\n.*--replace etcd1$/s)
+})

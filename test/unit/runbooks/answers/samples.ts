@@ -25,6 +25,7 @@ export const SAMPLES: Record<string, string> = {
   probe_ports: '10.0.0.12/2380 filtered',
   probe_commit: 'memberID:1 alarm:NOSPACE',
   'alarm list': 'memberID:1 alarm:NOSPACE',
+  stored_peer_url: 'https://10.0.0.11:2380',
   log_header: '08 01 10 05 1a 04 08 09 10 07',
   open_files: '1000 1024',
   'df -Pk': '/dev/sda 100 99 1 99% /',
