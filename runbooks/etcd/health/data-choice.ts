@@ -12,7 +12,7 @@ import { clustersOf } from '../cluster/identity.ts'
 import { canBeReplaced, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, hasManagedSettings, quorum } from '../cluster/state.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
-import { restoreFrom } from './data.ts'
+import { hasDatabase, restoreFrom } from './data.ts'
 import { listsEveryMember } from './other-members.ts'
 
 // Where histories differ, each may have acknowledged writes that the others lack. So only the operator can choose.
@@ -40,7 +40,7 @@ const keep = async (
 ): Promise<Advice> => {
   const others = all.flatMap(history => (history === kept ? [] : history.members))
   const effect = `To keep the data of ${names(kept.members)}, and lose the writes that are only on ${names(others)}:`
-  const sources = kept.members.filter(member => member.hasData)
+  const sources = kept.members.filter(hasDatabase)
   // etcd serves from its deleted files for a while.
   if (!sources[0])
     return [

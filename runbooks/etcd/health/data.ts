@@ -11,7 +11,7 @@ import { names } from '../../../lib/util/text.ts'
 import { loadedRevision } from '../cluster/data-comparison.ts'
 import { unmountedData } from '../cluster/mounts.ts'
 import { canBeReplaced, hasQuorum, readQuorum } from '../cluster/quorum.ts'
-import { type ClusterState, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
+import { type ClusterState, type Member, runsWithoutData, serving } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
 import { UNIT } from '../inventory/paths.ts'
 
@@ -83,6 +83,10 @@ export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
   !member.hasUnverifiedChange &&
   Boolean(await loadedRevision(member))
 
+/** The keys of the member survive its stop. */
+export const hasDatabase = (member: Member): boolean =>
+  member.hasData && !(member.isActive && member.lacksDatabase)
+
 /** The restore that keeps the newest data of these members, also while other members have quorum. */
 export const restoreFrom = (members: Member[]): Advice => {
   const away = members[0]!.cluster.members.filter(member => member.unreachable)
@@ -102,10 +106,13 @@ const saveAndRestore = ({ name }: Member): Advice => [
 ]
 
 /** The advice if the quorum needs a member that serves without its files. 11-members would refuse to stop it. */
-export const ifQuorumLacksData = (state: ClusterState): Advice => {
-  const withoutData = serving(state).filter(runsWithoutData)
-  if (!withoutData[0] || serving(state).length - withoutData.length >= quorum(state.members.length)) return
-  const withDatabase = serving(state).filter(member => member.hasData && !member.lacksDatabase)
+export const ifQuorumLacksData = async (state: ClusterState): Promise<Advice> => {
+  if (!serving(state).some(runsWithoutData)) return
+  // A member that reports a leader but commits nothing lacks the last writes.
+  const found = await readQuorum(state)
+  const withoutData = found.healthy.filter(runsWithoutData)
+  if (!withoutData[0] || canBeReplaced(withoutData, found)) return
+  const withDatabase = found.healthy.filter(hasDatabase)
   if (!withDatabase.length) return saveAndRestore(withoutData[0])
   return [
     `the quorum needs ${names(withoutData)}, where etcd cannot restart. Restore the cluster from the data of ${names(withDatabase)}:`,
@@ -114,7 +121,7 @@ export const ifQuorumLacksData = (state: ClusterState): Advice => {
 }
 
 const ifNotReplaceable = async (member: Member): Promise<Advice> =>
-  ifQuorumLacksData(member.cluster) ??
+  (await ifQuorumLacksData(member.cluster)) ??
   ((await hasQuorum(member.cluster))
     ? ['first repair the other members, then run:', runbookCommand('status')]
     : saveAndRestore(member))

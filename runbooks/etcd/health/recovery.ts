@@ -142,7 +142,7 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
   if (await hasQuorum(state))
     return stopped.some(member => listEntry(member))
       ? [start, replace]
-      : (ifQuorumLacksData(state) ?? [replace])
+      : ((await ifQuorumLacksData(state)) ?? [replace])
   if (await lacksVotes(state)) return findCauseOrRebuild(state, done)
   if (intact.length >= quorum(members.length)) {
     const reconnect = `${names(intact)} have all keys, but no quorum. Repair their connections on port ${state.etcd.peerPort}, then run:`

@@ -157,6 +157,12 @@ async function useBackup(run: RestoreRun, { member, resticId, manifest }: Backup
   await run.report(
     warning(
       `${survivor.member} has only revision ${survivor.revision}. Using the backup ${file} with revision ${revision}`,
+      {
+        next: [
+          `if ${survivor.member} was set back, it can have writes that this backup lacks. To keep its data instead:`,
+          restoreCommand(run, ['--from-survivor', '--keep', survivor.member]),
+        ],
+      },
     ),
   )
   await fetchFromRepository(run, { resticId, manifest })

@@ -130,6 +130,7 @@ for (const [name, revision, clusterId, usesBackup] of [
     w.addBackup('etcd2', backup)
     await w.restore(['--from-survivor'])
     assert.ok(w.holds((usesBackup ? backup : snapshotOf(50)).manifest))
+    assert.equal(JSON.stringify(w.events).includes('--keep'), usesBackup)
   })
 
 test('a single member without a leader is restored from its own data', async () => {

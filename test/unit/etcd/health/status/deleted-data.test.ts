@@ -54,3 +54,12 @@ for (const [part, files] of Object.entries<Overrides['files']>({
     assert.match((await adviceWith({ etcd1 })).join(), /--replace etcd1$/)
     assert.doesNotMatch((await adviceWith({ etcd1, etcd2: deleted(1) })).join(), /--replace/)
   })
+
+test('a member that commits nothing is not restored in the place of a majority without files', async () => {
+  const all = await adviceWith({
+    etcd1: deleted(0),
+    etcd2: deleted(1),
+    etcd3: { outputs: { probe_commit: 'stalled' } },
+  })
+  assert.match(all[0]!, /^save the keys now.*--limit etcd1\n/s)
+})
