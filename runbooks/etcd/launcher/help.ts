@@ -22,9 +22,11 @@ const groupedLines = (options: Option[], own = {}): string[] =>
   Object.entries({ More: own, ...GROUPS }).flatMap(([heading, group]) => {
     const labels = options.flatMap(([option]) => (option in group ? optionLabel(option) : []))
     if (!labels.length) return []
-    const line = `  ${`${heading}:`.padEnd(9)}${labels.join('  ')}`
+    const head = `  ${`${heading}:`.padEnd(9)}`
+    const line = labels.join('  ')
+    if ((head + line).length <= SCREEN.columns) return head + line
     // A full line has no room for short options and values.
-    return line.length <= SCREEN.columns ? line : line.replace(/-\w, |(?<=\w) \w\S*/g, '')
+    return wrapAfter(head, line.replace(/-\w, |(?<=\w) \w\S*/g, ''), SCREEN.columns)
   })
 
 /** The text of `--help`. It describes as many options as fit on one screen, and names the other options by group. */

@@ -92,6 +92,8 @@ test('08-backup does not go back to a directory with older backups, but accepts 
   const w = await secured([], answering(answers))
   Object.assign(answers, savingElsewhere(manifestAt('09:00')))
   await assert.rejects(w.run(backup), OLD_DIRECTORY)
-  await assert.rejects(w.run({ ...members, script: async () => {} }), OLD_DIRECTORY)
+  w.events.length = 0
+  await assert.rejects(w.run(members), OLD_DIRECTORY)
+  assert.equal(w.events.filter(({ event }) => event === 'step-start').length, 1)
   await w.run(backup, ['--dry-run'], { ...w.demo, backup: { ...w.demo.backup, directory: '/srv/third' } })
 })
