@@ -105,7 +105,8 @@ const withMemberList = (
 
 /** Kills a restore after the members have stopped. */
 const interrupt = async (w: Data) => {
-  w.onRequest((_, { text }) => assert.ok(!text.includes('exchange_data')))
+  // Without a message, Node 20 searches this file for the failed expression. That can take minutes.
+  w.onRequest((_, { text }) => assert.ok(!text.includes('exchange_data'), 'interrupted'))
   await assert.rejects(w.restore(['--snapshot', 'latest']))
 }
 
