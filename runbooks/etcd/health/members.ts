@@ -5,8 +5,8 @@ import { count, listed, names } from '../../../lib/util/text.ts'
 import { leftOutBy, markerOf } from '../cluster/marker.ts'
 import { hasNewPeerAddress, listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { adoptionAdvice } from '../cluster/other-etcd.ts'
-import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
-import { hasManagedSettings, inspect, type Member } from '../cluster/state.ts'
+import { canBeReplaced, cutOffFrom, readQuorum } from '../cluster/quorum.ts'
+import { hasManagedSettings, inspect, type Member, runsWithoutData } from '../cluster/state.ts'
 import { hasUnfinishedRestore, isJoining, unfinishedRunbook } from '../cluster/unfinished-operation.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { type Diagnosis, diagnose, type MemberDiagnosis } from './diagnose.ts'
@@ -29,7 +29,12 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
   // A hung disk blocks the replacement of other members. A member without a leader is stalled only as an effect.
   const rank = ({ isVoting, isStalled, role }: MemberDiagnosis) =>
     isVoting && isStalled ? 0 : role === 'down' ? 1 : 2
-  const causesFirst = members.toSorted((a, b) => rank(a) - rank(b))
+  // If the quorum needs a member that runs without its files, its keys must be saved before any other repair.
+  const cannotWait = ({ host }: MemberDiagnosis) =>
+    runsWithoutData(host) && quorum.healthy.includes(host) && !canBeReplaced([host], quorum)
+  const causesFirst = members.toSorted(
+    (a, b) => Number(cannotWait(b)) - Number(cannotWait(a)) || rank(a) - rank(b),
+  )
   // An unfinished run needs every member that it has not left out.
   const leftOut = state.members.map(markerOf).flatMap(leftOutBy)
   const unreachable = onEach(state.members, member => unreachableMember(member, diagnosis))

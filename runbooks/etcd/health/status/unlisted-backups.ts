@@ -3,6 +3,7 @@ import { reachable } from '../../../../lib/steps/host.ts'
 import { oldBackupDirectory, unlistedBackups, unlistedOnMember } from '../../backup/unlisted.ts'
 import { hasQuorum } from '../../cluster/quorum.ts'
 import type { ClusterState } from '../../cluster/state.ts'
+import { ifQuorumLacksData } from '../data.ts'
 import { fail, warn } from '../finding.ts'
 import type { Finding } from './table.ts'
 
@@ -16,7 +17,11 @@ export const unlistedBackupFindings = async (state: ClusterState): Promise<Findi
   )
   const findings = problems.map(({ message, details }) => warn('unlisted-backup', message, details.next))
   if (!directory) return findings
-  const level = !isUp && directory.level === 'fail' ? fail : warn
-  const apply = isUp && ['If you have just changed that setting, apply it:', runbookCommand('08-backup')]
+  const needsRestore = !isUp || (await ifQuorumLacksData(state))
+  const level = needsRestore && directory.level === 'fail' ? fail : warn
+  const apply = !needsRestore && [
+    'If you have just changed that setting, apply it:',
+    runbookCommand('08-backup'),
+  ]
   return [level('backup-directory', directory.message, [directory.details.next, apply]), ...findings]
 }

@@ -63,3 +63,8 @@ test('a member that commits nothing is not restored in the place of a majority w
   })
   assert.match(all[0]!, /^save the keys now.*--limit etcd1\n/s)
 })
+
+test('the keys of a majority without files are saved before a stopped member is repaired', async () => {
+  const [first] = await adviceWith({ etcd1: DOWN, etcd2: deleted(1), etcd3: deleted(2) })
+  assert.match(first!, /^save the keys now/)
+})
