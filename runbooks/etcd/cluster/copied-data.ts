@@ -2,6 +2,7 @@ import { listOption, type Problem, refused, runbookCommand } from '../../../lib/
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { UNIT } from '../inventory/paths.ts'
+import { distinctVoters } from './identity.ts'
 import { copiedEntry, hasPeerEndpoint, peerEndpoint } from './member-list.ts'
 import { type ClusterState, type Member, quorum, serving } from './state.ts'
 
@@ -23,17 +24,19 @@ export const sharingAnId = ({ members, lists }: ClusterState): Member[] =>
         .flatMap(copy => [copy, (copy.hasProcess && originalOf(copy)) || []].flat())
 
 /** Some of these members have the data of another member. The advice stops them first, so that the original can vote again. */
-export const copiedData = (members: Member[]): Problem | undefined => {
+export const copiedData = async (members: Member[]): Promise<Problem | undefined> => {
   const copies = members.filter(member => copiedEntry(member))
   if (!copies[0]) return
   const { cluster } = copies[0]
-  const tooFew = tooFewIds(cluster)
+  const tooFew = await tooFewIds(cluster)
   if (tooFew) return tooFew
   const running = copies.filter(copy => copy.hasProcess || copy.service.ActiveState === 'activating')
-  const others = cluster.members.filter(member => !copies.includes(member))
-  const stopped = others.filter(member => member.hasWal && !member.hasProcess)
+  const others = await distinctVoters(
+    cluster.members.filter(member => member.hasWal && !copies.includes(member)),
+  )
+  const stopped = others.filter(member => !member.hasProcess)
   const isMajority = (voters: Member[]) =>
-    voters.filter(one => one.hasWal && others.includes(one)).length >= quorum(cluster.members.length)
+    voters.filter(one => others.includes(one)).length >= quorum(cluster.members.length)
   // Without quorum, other faults may remain after these steps. Their findings have the restore.
   if (!cluster.lists.length && (!isMajority(others) || !(running.length || stopped.length))) return
   const facts = copies.map(
@@ -59,16 +62,22 @@ export const copiedData = (members: Member[]): Problem | undefined => {
   })
 }
 
-/** So many hosts have the same ID that the different IDs are not a majority. */
-export const tooFewIds = ({ members, lists }: ClusterState): Problem | undefined => {
-  if (lists.length || members.some(member => member.operationMarker)) return
-  if (new Set(members.map(({ id, name }) => id ?? name)).size >= quorum(members.length)) return
+/** So many hosts have the same member ID, or different cluster IDs, that no majority can vote together. */
+export const tooFewIds = async ({ members, lists }: ClusterState): Promise<Problem | undefined> => {
+  if (lists.length || members.some(member => member.operationMarker || member.isBootstrapping)) return
+  const known = members.filter(({ id }) => id)
+  const votes = (await distinctVoters(known)).length + members.length - known.length
+  if (votes >= quorum(members.length)) return
+  const copies = names(withSameId(members))
+  const cause = copies
+    ? `${copies} have the same member ID`
+    : 'The members have the data of different clusters'
   const without = listOption(
     '--without',
     members.filter(member => member.unreachable),
   )
-  return refused(`${names(withSameId(members))} have the same member ID, so they cannot form one cluster`, {
-    kind: 'copied-data',
+  return refused(`${cause}, so no majority can vote together`, {
+    kind: copies ? 'copied-data' : 'split-clusters',
     next: [
       'build a new cluster from the newest data:',
       runbookCommand('09-restore', '--from-survivor', without),

@@ -170,11 +170,6 @@ export const restoreAsLastResort = async (state: ClusterState): Promise<Advice> 
     return (serving(state).length > 0 || !(await lostData(state))) && findCauseOrRebuild(state)
   const needed = quorum(state.members.length)
   const intact = await intactMembers(state)
-  if (intact.length < needed && state.members.every(({ hasData }) => hasData) && !(await lostData(state)))
-    return [
-      'No majority of the members has the data of one cluster. Restore the newest data:',
-      await rebuild(state),
-    ]
   const failing = await hostsWhere(intact, failsToStart)
   if (intact.length < needed || intact.length - failing.length >= needed) return
   return [

@@ -1,6 +1,5 @@
 import { type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
-import { copiedData, tooFewIds } from '../../cluster/copied-data.ts'
 import { clustersOf, renamedCluster } from '../../cluster/identity.ts'
 import { hasNameOfCopy, listEntry, UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
@@ -26,16 +25,18 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
   yield* found(warn, 'new-port', pendingPort(serving(state)))
   // In a split cluster, each member list lacks members.
   if (clustersOf(state).length < 2) {
-    yield* found(fail, 'copied-data', copiedData(state.members) ?? tooFewIds(state))
+    // Without a member list, that advice counts the members of the inventory. So an old inventory comes first.
+    if (state.lists.length) yield* found(fail, 'copied-data', cluster.copiedData)
     const isUrgent = otherMembers?.level === 'fail' || !cluster.hasQuorum
     yield* found(isUrgent ? fail : warn, 'unknown-member', otherMembers)
+    if (!state.lists.length) yield* found(fail, 'copied-data', cluster.copiedData)
   }
   // No runbook starts a member with another minor version.
   yield* found(members.some(({ host }) => !host.status) ? fail : warn, 'version', otherMinor)
 }
 
 /** Members that have not joined. */
-export function* membership({ state, move, otherMembers }: ClusterReading): Findings {
+export function* membership({ state, move, otherMembers, copiedData }: ClusterReading): Findings {
   const entries = state.lists[0]?.members
   if (!entries || clustersOf(state).length > 1) return
   if (move) return yield warn('move', move.message, move.details.next)
@@ -50,7 +51,7 @@ export function* membership({ state, move, otherMembers }: ClusterReading): Find
   for (const member of state.members) {
     const { name } = member
     const entry = listEntry(member)
-    if (hasNameOfCopy(member) && member.status && !copiedData(state.members))
+    if (hasNameOfCopy(member) && member.status && !copiedData)
       yield warn(
         'copied-name',
         `The member list has the name and the client URL of ${entry!.name} for ${name}. Clients that read this list do not find ${name}`,

@@ -11,6 +11,7 @@ import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
 import { patroniWarnings } from '../../clients/patroni.ts'
 import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
+import { copiedData, tooFewIds } from '../../cluster/copied-data.ts'
 import { lacksRevision } from '../../cluster/data-comparison.ts'
 import { plantedFiles, unsafeBackupDirectory, unsafeDirectories } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
@@ -138,6 +139,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     formerMembers: formerMembers(state),
     clusterCount: countClusters(state),
     otherEtcd: unmanagedEtcd(state.members),
+    copiedData: firstFailure(copiedData(state.members), tooFewIds(state)),
     otherMembers: differentMembers(state),
     otherMinor: firstFailure(newerData(state), pendingUpgrade(state)),
     patroni: allProblems(patroniWarnings(state)),

@@ -97,5 +97,5 @@ test('a member that was removed by hand needs no choice', async () => {
 
 test('members of three clusters are not a majority, so status offers the restore', async () => {
   const [first] = await urgent({ etcd1: stopped(1, 7), etcd2: stopped(2, 8), etcd3: stopped(3, 9) })
-  assert.match(first!, /--from-survivor$/)
+  assert.match(first!, /^(?!.*04-cluster).*different clusters.*--from-survivor$/s)
 })
