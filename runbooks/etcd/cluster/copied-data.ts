@@ -1,8 +1,10 @@
 import { listOption, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { hostsWhere } from '../../../lib/steps/host.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { UNIT } from '../inventory/paths.ts'
 import { distinctVoters } from './identity.ts'
+import { lostSettingsFile } from './lost-settings.ts'
 import { copiedEntry, hasPeerEndpoint, peerEndpoint } from './member-list.ts'
 import { type ClusterState, type Member, quorum, serving } from './state.ts'
 
@@ -34,11 +36,11 @@ export const copiedData = async (members: Member[]): Promise<Problem | undefined
   const others = await distinctVoters(
     cluster.members.filter(member => member.hasWal && !copies.includes(member)),
   )
-  const stopped = others.filter(member => !member.hasProcess)
+  const unready = await hostsWhere(others, member => !member.hasProcess || lostSettingsFile(member))
   const isMajority = (voters: Member[]) =>
     voters.filter(one => others.includes(one)).length >= quorum(cluster.members.length)
   // Without quorum, other faults may remain after these steps. Their findings have the restore.
-  if (!cluster.lists.length && (!isMajority(others) || !(running.length || stopped.length))) return
+  if (!cluster.lists.length && (!isMajority(others) || !(running.length || unready.length))) return
   const facts = copies.map(
     copy => `${copy.name} has a copy of the data of ${originalOf(copy)?.name ?? 'another member'}`,
   )
@@ -50,9 +52,9 @@ export const copiedData = async (members: Member[]): Promise<Problem | undefined
       running.map(copy => onHost(copy, `systemctl stop ${UNIT}`)),
       isMajority(others)
         ? [
-            stopped.length > 0 && [
-              `start ${names(stopped)}:`,
-              runbookCommand('04-cluster', listOption('--limit', stopped)),
+            unready.length > 0 && [
+              `write the settings of ${names(unready)}, and start etcd:`,
+              runbookCommand('04-cluster', listOption('--limit', unready)),
             ],
             `replace ${names(copies)}. This renames the copied data:`,
             runbookCommand('11-members', listOption('--replace', copies)),

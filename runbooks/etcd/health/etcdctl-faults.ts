@@ -10,6 +10,7 @@ import { asWord } from '../../../lib/steps/answers.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { adminUsers } from '../clients/users.ts'
 import { lostSettingsFile } from '../cluster/lost-settings.ts'
+import { copiedEntry } from '../cluster/member-list.ts'
 import { inspectMembers, type Member, tlsPhaseFor } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
@@ -116,7 +117,8 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
 
 const lostSettings = async (member: Member, file: string): Promise<EtcdctlFault> => {
   const isSchemeKnown = member.cluster.members.some(({ tlsPhase }) => tlsPhase)
-  const affected = await hostsWhere(member.cluster.members, lostSettingsFile)
+  // 04-cluster refuses to start a copy of another member's data.
+  const affected = await hostsWhere(member.cluster.members, one => !copiedEntry(one) && lostSettingsFile(one))
   const lacksCertificates = tlsPhaseFor(member) !== 'plain' && !(await hasCertificates(member))
   return {
     member,

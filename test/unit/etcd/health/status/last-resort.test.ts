@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MANAGED } from '../../../../../lib/resources/files.ts'
-import { configFile, pair, unitFile } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { backupScript, configFile, pair, unitFile } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { config, DOWN, demo, entry, type Hosts, onAllMembers, statusWith } from './fixture.ts'
 
@@ -98,4 +98,11 @@ test('a member that was removed by hand needs no choice', async () => {
 test('members of three clusters are not a majority, so status offers the restore', async () => {
   const [first] = await urgent({ etcd1: stopped(1, 7), etcd2: stopped(2, 8), etcd3: stopped(3, 9) })
   assert.match(first!, /^(?!.*04-cluster).*different clusters.*--from-survivor$/s)
+})
+
+test('deleted settings are written before a copy is replaced, and not on that copy', async () => {
+  const etcd3 = { ...WITHOUT_SETTINGS, ...stopped(1, 7), files: { [backupScript(demo)]: {} } }
+  const [copy, settings] = await urgent({ etcd2: WITHOUT_SETTINGS, etcd3 })
+  assert.match(copy!, /--limit etcd2\n.*\n.*--replace etcd3$/)
+  assert.match(settings!, /--limit etcd2$/)
 })
