@@ -46,13 +46,12 @@ export const healthyMembers = (members: Observed[]): Observed[] => {
 export const namedBy = (option: string, command: string[]): string[] =>
   command.flatMap((word, at) => (command[at - 1] === option ? word.split(',') : []))
 
-/** The keys that a choice must keep: those of the member after --keep, or those that all remaining members share. */
+/** The keys that a choice must keep: those of the members after --keep or --limit, or those that all remaining members share. */
 export const promisedBy = (choice: string[], members: Observed[]): string[] => {
   if (choice.includes('--snapshot')) return []
+  const sources = [...namedBy('--keep', choice), ...namedBy('--limit', choice)]
   const kept = members.filter(({ host, memberId }) =>
-    choice.includes('--keep')
-      ? namedBy('--keep', choice).includes(host)
-      : memberId && !namedBy('--replace', choice).includes(host),
+    sources.length ? sources.includes(host) : memberId && !namedBy('--replace', choice).includes(host),
   )
   return kept[0]?.keys.filter(key => kept.every(({ keys }) => keys.includes(key))) ?? []
 }

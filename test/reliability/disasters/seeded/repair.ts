@@ -63,6 +63,8 @@ export const repair = async (scene: Scene, choice: number): Promise<Repair> => {
   /** Undefined after each command, until status has run again. */
   let findings: Finding[] | undefined
   let healthy: Observed[] = []
+  /** The file that the last backup has printed. */
+  let snapshot = 'FILE'
 
   const record = (command?: string) => {
     for (const line of command?.split('\n') ?? []) {
@@ -117,7 +119,8 @@ export const repair = async (scene: Scene, choice: number): Promise<Repair> => {
       findings = first?.message.includes(CHOICE) ? [choose(first, members)] : urgent
       return findings
     },
-    run: async (runbook, words) => {
+    run: async (runbook, printed) => {
+      const words = printed.map(word => (word === 'FILE' ? snapshot : word))
       record([runbook, ...words].join(' '))
       const running = startRun(runbook, inventory, words, {
         answer: question => /Type (\S+) to continue/.exec(question)?.[1] ?? 'yes',
@@ -129,6 +132,7 @@ export const repair = async (scene: Scene, choice: number): Promise<Repair> => {
         },
       })
       const { exit, events, stderr } = await endOf(running, timeoutMs)
+      snapshot = /the snapshot is at ([^"]+)/.exec(JSON.stringify(events))?.[1] ?? snapshot
       result.lines.push(...readBeforeAnswer(events))
       // A restore gives every member a new ID.
       if (runbook === '09-restore') healthy = []

@@ -41,7 +41,9 @@ const judge = async ({ testbed, observer }: Scene, writes: Writes, done: Repair)
 
   const holdersOf = (key: string) =>
     done.observed.filter(each => each.keys.includes(key)).map(({ host }) => host)
-  const causeOf = (key: string) => lossOf(holdersOf(key), writes.backedUp.includes(key), done.lines)
+  // A backup during the repair becomes the latest.
+  const backedUp = done.commands.some(command => command.startsWith('08-backup')) ? [] : writes.backedUp
+  const causeOf = (key: string) => lossOf(holdersOf(key), backedUp.includes(key), done.lines)
   const unnamed = missing.filter(key => causeOf(key) === 'unnamed')
   const holders = [...new Set(unnamed.flatMap(holdersOf))].join(', ') || 'the latest backup'
   assert.ok(!unnamed.length, `No run named the loss of ${unnamed.length} acknowledged keys from ${holders}`)
