@@ -243,6 +243,13 @@ export const runsWithoutData = (member: Member): boolean =>
   member.settings?.['data-dir'] === paths.dataDirectory(member.cluster, member) &&
   member.hasManagedUnit
 
+/** The keys of the member survive its stop. */
+export const hasDatabase = (member: Member): boolean =>
+  member.hasData && !(member.isActive && member.lacksDatabase)
+
+/** etcd has the keys only in a deleted file that it holds open. */
+export const losesKeysAtStop = (member: Member): boolean => runsWithoutData(member) && !hasDatabase(member)
+
 /** The member's current phase, so that only 06-tls changes it. A new member gets the latest phase of its peers. */
 export const tlsPhaseFor = ({ tlsPhase, cluster }: Member, plaintext = false): TlsPhase =>
   tlsPhase ??

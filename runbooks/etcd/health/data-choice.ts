@@ -10,9 +10,10 @@ import { count, names } from '../../../lib/util/text.ts'
 import { differentHistories, type History } from '../cluster/histories.ts'
 import { clustersOf } from '../cluster/identity.ts'
 import { canBeReplaced, readQuorum } from '../cluster/quorum.ts'
-import { type ClusterState, hasManagedSettings, quorum } from '../cluster/state.ts'
+import { type ClusterState, hasDatabase, hasManagedSettings, quorum } from '../cluster/state.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
-import { hasDatabase, restoreFrom } from './data.ts'
+import { restoreFrom } from './data.ts'
+import { withDownMembers } from './last-resort.ts'
 import { listsEveryMember } from './other-members.ts'
 
 // Where histories differ, each may have acknowledged writes that the others lack. So only the operator can choose.
@@ -50,11 +51,9 @@ const keep = async (
       runbookCommand('09-restore', '--snapshot', 'FILE'),
     ]
   if (!(await canAddOthers(state, kept))) return [effect, restoreFrom(sources)]
-  // A member that is down blocks every join.
-  const replaced = state.members.filter(one => others.includes(one) || (one.hasData && !one.status))
   return [
     effect,
-    runbookCommand('11-members', listOption('--replace', replaced)),
+    runbookCommand('11-members', listOption('--replace', withDownMembers(others))),
     hasAlarm && ['then clear the alarm:', etcdctlOn(sources[0], 'alarm', 'disarm')],
   ]
 }

@@ -11,9 +11,10 @@ import { names } from '../../../lib/util/text.ts'
 import { loadedRevision } from '../cluster/data-comparison.ts'
 import { unmountedData } from '../cluster/mounts.ts'
 import { canBeReplaced, hasQuorum, readQuorum } from '../cluster/quorum.ts'
-import { type ClusterState, type Member, runsWithoutData, serving } from '../cluster/state.ts'
+import { type ClusterState, hasDatabase, type Member, runsWithoutData, serving } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
 import { UNIT } from '../inventory/paths.ts'
+import { withDownMembers } from './last-resort.ts'
 
 // The condition of one member's data.
 
@@ -68,7 +69,7 @@ export const survivorsOf = ({ members }: ClusterState): Promise<Member[]> =>
   hostsWhere(
     members,
     async member =>
-      member.hasData &&
+      hasDatabase(member) &&
       (member.hasWal || !member.lacksDatabase) &&
       (member.hasWal || !isJoining(member)) &&
       (await lastDataFault(member)) !== 'a corrupt database',
@@ -83,10 +84,6 @@ export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
   !member.hasUnverifiedChange &&
   Boolean(await loadedRevision(member))
 
-/** The keys of the member survive its stop. */
-export const hasDatabase = (member: Member): boolean =>
-  member.hasData && !(member.isActive && member.lacksDatabase)
-
 /** The restore that keeps the newest data of these members, also while other members have quorum. */
 export const restoreFrom = (members: Member[]): Advice => {
   const away = members[0]!.cluster.members.filter(member => member.unreachable)
@@ -98,7 +95,8 @@ export const restoreFrom = (members: Member[]): Advice => {
   )
 }
 
-const saveAndRestore = ({ name }: Member): Advice => [
+/** The advice for a member that `losesKeysAtStop`. */
+export const saveAndRestore = ({ name }: Member): Advice => [
   'save the keys now, because etcd will soon exit:',
   runbookCommand('08-backup', '--now', '--limit', name),
   'then restore that backup. This discards later writes:',
@@ -134,9 +132,10 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
   const { cluster, name } = member
   if (member.operationMarker !== undefined) return
   const canJoin = async () => canBeReplaced([member], await readQuorum(cluster))
+  const replaced = withDownMembers([member])
   const replace = [
-    `replace ${name}. It gets all keys from the other members:`,
-    runbookCommand('11-members', '--replace', name),
+    `replace ${names(replaced)}. ${replaced.length > 1 ? 'They get' : 'It gets'} all keys from the other members:`,
+    runbookCommand('11-members', listOption('--replace', replaced)),
   ]
   if (runsWithoutData(member))
     return refused(`${name} runs, but its ${deletedPart(member)} is deleted. It cannot restart.`, {

@@ -6,7 +6,7 @@ import { names } from '../../../lib/util/text.ts'
 import { type Comparison, hasWritesOf } from '../cluster/data-comparison.ts'
 import { clustersOf } from '../cluster/identity.ts'
 import { keysBack, SEE_KEYS_BACK } from '../cluster/renamed-data.ts'
-import { inspect, inspectMembers, type Member } from '../cluster/state.ts'
+import { hasDatabase, inspect, inspectMembers, losesKeysAtStop, type Member } from '../cluster/state.ts'
 import { dataDirectory } from '../inventory/paths.ts'
 import { dataPaths, oldDataPath } from './replace-data.ts'
 
@@ -45,6 +45,9 @@ const notCompared = (hosts: Host[], kept?: string) =>
     ? `Any writes that ${kept} lacks stay only in the renamed data of ${names(hosts)}.`
     : `The data of ${names(hosts)} cannot be compared, so any writes that the other members lack are discarded.`
 
+const cannotBeRenamed = ({ name }: Host, kept = 'the cluster') =>
+  `The database of ${name} is deleted, so any writes that ${kept} lacks are lost for good.`
+
 /**
  * Shows which writes are at risk on these hosts, also in a dry run. If there are any, the operator must type the cluster's
  * name. A run asks about each member's data once. Call this before the first change.
@@ -64,8 +67,13 @@ export async function confirmSetAside(
   const answers = await onAll(members, member => hasWritesOf(keeper, member))
   const having = (answer: Comparison) => members.filter((_, at) => answers[at] === answer)
 
+  const deleted = except(members, having('all')).filter(losesKeysAtStop)
+  const unknown = except(having('unknown'), deleted)
   const losses = having('not-all').map(differs)
-  const doubts = having('unknown').length ? [notCompared(having('unknown'), kept)] : []
+  const doubts = [
+    ...(unknown.length ? [notCompared(unknown, kept)] : []),
+    ...deleted.map(member => cannotBeRenamed(member, kept)),
+  ]
   await report(
     losses.map(message => warning(message, { kind })),
     doubts.map(message => notice(message, { kind })),
@@ -110,7 +118,7 @@ export async function setAside(
     const isAtRisk = accepted.get(run.cluster)?.get(keyOf(member)) !== 'all'
     return notice(`${member.name} keeps its old data in ${path}`, isAtRisk ? { next: wayBack } : {})
   }
-  await run.report((await inspectMembers(hosts)).filter(member => member.hasData).map(keptData))
+  await run.report((await inspectMembers(hosts)).filter(hasDatabase).map(keptData))
   return {
     newName,
     rename: host => sh`${dataPaths(host).map(path => sh`rename_data ${path} ${newName(path)}`)}`,

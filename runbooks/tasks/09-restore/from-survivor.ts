@@ -42,7 +42,7 @@ import { stopMember } from '../../etcd/service/replace-data.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { cannotRestore } from './checks.ts'
 import { checkBackupList, fetchPinned } from './choose-snapshot.ts'
-import { cannotKeep, isKept, stopOtherMembers } from './kept-survivor.ts'
+import { cannotKeep, isKept, stopOtherMembers, unsavedKeys } from './kept-survivor.ts'
 import { newestCopy } from './newest-survivor.ts'
 import { type RestoreRun, restoreCommand } from './options.ts'
 import { confirmRestore } from './patroni.ts'
@@ -58,7 +58,8 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   const { cluster, check, change } = run
   const kept = run.options.own.get('keep')
   const election = kept ? undefined : keepsLackingVotes(cluster)
-  const notNeeded = () => (election ? quorumNotLost(run, election) : cannotKeep(run))
+  const notNeeded = async () =>
+    (await unsavedKeys(run)) ?? (election ? quorumNotLost(run, election) : cannotKeep(run))
   const checkQuorum = () =>
     check(kept ? `Check the data of ${kept}` : 'Check that quorum is lost for good', notNeeded())
 
@@ -75,8 +76,6 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   const { survivors, unsaved } = await findSurvivors(run)
 
   const withLog = (await inspectMembers(unsaved)).filter(member => member.hasWal)
-  // At its start, etcd builds a deleted database again from a complete log.
-  const withoutDatabase = withLog.flatMap(({ name, lacksDatabase }) => (lacksDatabase ? name : []))
   const replay = sh`
     systemctl reset-failed etcd.service 2>/dev/null || :
     systemctl start etcd.service --no-block
@@ -100,7 +99,6 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
       files: { copy: `${staging(host)}/survivor.db` },
     }
     await host.change({ ...dataTimeout(cluster), ...onFailure, growth })`
-      ${withoutDatabase.includes(host.name) ? stopMember(host) : []}
       ${withLog.some(({ name }) => name === host.name) ? replay : []}
       ${stopMember(host)}
       save_survivor ${data} ${staging(host)} ${etcdutl}`

@@ -16,7 +16,7 @@ export const readBeforeAnswer = (events: Event[]): string[] =>
 export type Loss = 'destroyed' | 'named' | 'not compared' | 'unnamed'
 
 const HAS_OTHER_WRITES = /writes that only .* (has|have) are (discarded|lost)/i
-const NOT_COMPARED = /cannot be compared|Any writes that .* lack/
+const NOT_COMPARED = /cannot be compared|any writes that .* lack/i
 
 /** Classifies a missing key. `holders` had it after the accidents. `lines` are from `readBeforeAnswer`. */
 export const lossOf = (holders: string[], isInLatestBackup: boolean, lines: string[]): Loss => {

@@ -3,7 +3,16 @@ import { test } from 'node:test'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { snapshotOf } from '../backup/fixture.ts'
-import { DOWN, demo, type Hosts, NO_SSH, type Overrides, onAllMembers, statusWith } from './status/fixture.ts'
+import {
+  DOWN,
+  demo,
+  entry,
+  type Hosts,
+  NO_SSH,
+  type Overrides,
+  onAllMembers,
+  statusWith,
+} from './status/fixture.ts'
 
 // These log lines are from etcd 3.5.30.
 const TORN = '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}'
@@ -138,4 +147,15 @@ test('a single member without a leader is restored from its own data', async () 
   const single = { ...demo, members: demo.members.slice(0, 1), loadBalancers: [] }
   const [first] = (await statusWith({ etcd1 }, single)).findings
   assert.match(adviceText(first!.next), /added by mistake.*--from-survivor$/s)
+})
+
+test('two damaged members of five are replaced in one run, because each blocks the join of the other', async () => {
+  const ids = [1, 2, 3, 4, 5]
+  const members = ids.map(id => {
+    const [name, address] = [`etcd${id}`, `10.0.0.1${id}`]
+    return { ...demo.members[0]!, name, machine: name, address, peerAddress: address }
+  })
+  const hosts = { ...onAllMembers({ list: ids.map(entry) }), etcd4: crashes(TORN), etcd5: crashes(TORN) }
+  const [first] = (await statusWith(hosts, { ...demo, members, loadBalancers: [] })).findings
+  assert.match(adviceText(first!.next), /^replace etcd4, etcd5.*--replace etcd4,etcd5$/s)
 })

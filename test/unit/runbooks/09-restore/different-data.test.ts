@@ -6,6 +6,7 @@ import { simulateHosts } from '../../../reliability/disasters/simulated/hosts.ts
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { lose } from '../promises/fixture.ts'
+import { entry } from './data-functions.ts'
 import { restorable } from './restorable.ts'
 
 const KEEP = ['--from-survivor', '--keep']
@@ -71,4 +72,23 @@ test('--keep refuses an empty member', async () => {
 test('--keep refuses a healthy cluster', async () => {
   const error = await siteOf(await simulateHosts(3)).run('09-restore', [...KEEP, 'etcd2'])
   assert.match(error!.message, /already have the data of etcd2/)
+})
+
+for (const options of [['--from-survivor'], [...KEEP, 'etcd1']])
+  test(`${options.join(' ')} does not stop a member that runs with a deleted database`, async () => {
+    const w = twoSurvivors('')
+    w.machines.get('etcd1')!.files.set('/var/lib/etcd/etcd1.etcd/member/snap', entry())
+    await assert.rejects(w.restore(options), ({ exit, details }: Problem) => {
+      assert.match(adviceText(details.next), /08-backup.ts --now --limit etcd1\n.*--keep etcd2$/s)
+      return exit === 5
+    })
+    assert.deepEqual(w.log, [])
+  })
+
+test('a restore does not promise to keep a deleted database', async () => {
+  const w = twoSurvivors('')
+  w.machines.get('etcd1')!.files.set('/var/lib/etcd/etcd1.etcd/member/snap', entry())
+  await w.restore([...KEEP, 'etcd2'])
+  assert.match(w.asked[0]!, /database of etcd1 is deleted.*lost for good/)
+  assert.doesNotMatch(w.asked.join(), /renamed data of etcd1/)
 })
