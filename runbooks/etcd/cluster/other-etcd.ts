@@ -10,6 +10,7 @@ import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile, walDirectory, walFilesDirectory } from '../inventory/paths.ts'
 import { MOVE_DATA } from './disk-space.ts'
+import { countClusters } from './identity.ts'
 import { lostSettingsFile } from './lost-settings.ts'
 import { hostIn } from './member-list.ts'
 import { keysBack, renameByHand } from './renamed-data.ts'
@@ -90,7 +91,11 @@ const migrationAdvice = async (members: Member[], { clientUrls, etcdctl, tls }: 
   const start = await startCommand(first)
   const advice: Advice[] = []
   if (first.service.ActiveState?.startsWith('activ'))
-    advice.push(adoptionAdvice(first), 'or move its keys to a new cluster.')
+    advice.push(
+      (await countClusters({ ...first.cluster, members })) > 1
+        ? 'these machines run separate clusters, which cannot be adopted as one. Move their keys to a new cluster.'
+        : [adoptionAdvice(first), 'or move its keys to a new cluster.'],
+    )
   else if (start)
     advice.push(
       'start it again:',
@@ -110,10 +115,10 @@ const migrationAdvice = async (members: Member[], { clientUrls, etcdctl, tls }: 
     ...(url.startsWith('https:') ? tls : []),
   ]
   advice.push(
-    'Stop its clients, so that no write is missed. Then save a snapshot:',
+    'Stop the clients, so that no write is missed. Then save a snapshot:',
     onHost(first, `${commandLine(connect)} snapshot save /root/old-etcd.db`),
     command(`${onHost(first, 'cat /root/old-etcd.db', { pipe: true }).command} >old-etcd.db`),
-    'Stop it and rename its data. If you do not need the data, start here.',
+    'Stop etcd and rename its data. If you do not need the data, start here.',
     rename(`systemctl disable --now ${UNIT}`),
   )
   // A restore would replace the keys of the managed cluster.

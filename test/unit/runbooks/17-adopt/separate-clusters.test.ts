@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import preflight from '../../../../runbooks/00-preflight.ts'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { onAllMembers, statusWith } from '../../etcd/health/status/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { DEBIAN, discovery, OLD_UNIT, outputsOf, unmanaged, withVariables } from './fixture.ts'
 
 // Debian's package starts etcd before it is configured. Each machine then stays a cluster of its own, with the same IDs.
@@ -28,4 +30,14 @@ test('--from warns if it finds one member where the settings name three', async 
 test('status counts unmanaged clusters with equal IDs', async () => {
   const each = { texts: { [unitFile]: OLD_UNIT }, outputs: { ...ALONE, member_status: '' } }
   assert.match((await statusWith(onAllMembers(each))).summary, /form 3 different clusters/)
+})
+
+test('the advice for separate clusters moves the keys of each, and adopts none', async () => {
+  const w = unmanaged(CONFIGURED, {
+    'endpoint status': ALONE['endpoint status']!,
+    find_etcd_data: 'other /var/lib/etcd/default',
+  })
+  const { details } = await w.run(preflight).catch(error => error)
+  assert.doesNotMatch(adviceText(details.next), /17-adopt/)
+  assert.match(adviceText(details.next), /separate clusters.*--database etcd2:.*--database etcd3:/s)
 })
