@@ -135,6 +135,11 @@ async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Or
   if (hasNoKeys && history.before && !own.has('snapshot') && !own.has('database')) return history.before
 
   await run.report(history.problem)
+  // Runs print this command for each renamed directory, also for an empty database.
+  if (hasNoKeys && own.has('database') && own.has('all-keys')) {
+    await run.report(notice(`${name} has no keys, so there is nothing to restore`))
+    return
+  }
   const prefixes = prefixesOf(run.options)
   const unused = prefixes.filter((_, at) => empty.keys.includes(String(at)))
   await run.check(

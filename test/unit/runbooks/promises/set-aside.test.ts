@@ -101,3 +101,10 @@ test('--database restores keys from a file on a member, and refuses any other va
   await restore('etcd3:/old/db')
   assert.match(w.log.join('\n'), /etcd3: [^\n]*snapshot restore \/old\/db --skip-hash-check.*for_each_batch/s)
 })
+
+test('renamed data without keys is an error only for a prefix', async () => {
+  const w = comparing({ new: 1 })
+  w.write('etcd3', '/old/db', 'empty')
+  await w.restore(['--all-keys', '--database', 'etcd3:/old/db'])
+  await assert.rejects(w.restore(['--keys', '/a/', '--database', 'etcd3:/old/db']), /no keys under/)
+})
