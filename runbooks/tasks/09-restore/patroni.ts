@@ -71,7 +71,9 @@ export async function confirmRestore(run: RestoreRun, question: string) {
     confirmSetAside(run, cluster.members, { question: text, kept: 'the snapshot' })
   await report(bringsBackAccess(cluster))
   const use = await patroniUse(cluster)
-  const message = ifUsed([use], 'Stop Patroni on every replica before the restore')
+  // With --keep, the member that has answered may have other keys than the data that stays.
+  const keptUse = run.options.own.has('keep') ? 'unknown' : use
+  const message = ifUsed([use, keptUse], 'Stop Patroni on every replica before the restore')
   if (!message) return ask(question)
   // --confirm-cluster and --dry-run do not show the question.
   const next = [

@@ -148,3 +148,10 @@ test('a restore warns before its question if it switches authentication off, and
     )
   }
 })
+
+test('--keep warns about Patroni, although the side that serves has none of its keys', async () => {
+  const w = adopted(/never/)
+  w.machines.get('etcd3')!.runs = false
+  await w.restore(['--from-survivor', '--keep', 'etcd3'])
+  assert.match(w.asked[0]!, /Stop Patroni on every replica/)
+})
