@@ -134,7 +134,9 @@ async function laterCluster(cluster: Cluster, latest: Manifest, all: Backup[]) {
   if ((await inspect(cluster)).lists.some(({ id }) => id === latest.clusterId)) return
   const [last] = all.map(({ manifest }) => manifest).sort(newestFirst)
   if (!last || last.clusterId === latest.clusterId) return
-  return warning(`${last.file} was saved later, but is left out because it has another cluster ID`, {
+  // The snapshot of a survivor has no known cluster ID.
+  const reason = last.restored ? 'has another cluster ID' : 'was not test-restored'
+  return warning(`${last.file} was saved later, but is left out because it ${reason}`, {
     next: ['compare the backups:', LIST_BACKUPS],
   })
 }

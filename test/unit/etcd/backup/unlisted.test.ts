@@ -79,6 +79,13 @@ test('latest names a later backup with another cluster ID', async () => {
   assert.match(JSON.stringify(w.events), /was saved later/)
 })
 
+test("latest does not take a survivor's later snapshot for that of another cluster", async () => {
+  const w = afterLoss()
+  snapshotOf(22, { clusterId: '0', restored: false }, w.cluster.backup.fetchTo)
+  await w.restore(LATEST)
+  assert.match(JSON.stringify(w.events), /saved later, but is left out because it was not test-restored/)
+})
+
 const OLD_DIRECTORY = { exit: 5, message: /^etcd2 saves its backups in .srv.new, but the inventory/ }
 
 test('with an old backup.directory, only a backup with a name is restored', async () => {
