@@ -109,7 +109,10 @@ const findingsIn = (cluster: Reading): Finding[] => {
   const urgent = all.filter(({ level }) => level === 'fail')
   return [
     ...withDataChoice(withoutEffectsOfCopy(urgent, cluster), cluster),
-    ...all.filter(({ level }) => level === 'warn'),
+    // A restore by hand leaves etcd's default peer address. The advice for that would choose a side.
+    ...all.filter(
+      ({ level, kind }) => level === 'warn' && !(kind === 'new-address' && cluster.differentData),
+    ),
   ]
 }
 

@@ -63,6 +63,11 @@ test('a member with another address in its settings is sent to 11-members', asyn
     /^warn new-address: etcd2 .*10.0.0.12.*11-members.ts$/,
   )
   assert.match(String(await findings({ etcd2: { ...DOWN, texts } })), /^fail new-address: .*11-members.ts$/)
+
+  // Next to different data, 11-members would choose a side.
+  const split = String(await findings({ etcd2: { texts, status: { clusterId: '8' } } }))
+  assert.match(split, /You must choose/)
+  assert.doesNotMatch(split, /new-address/)
 })
 
 test('a full database comes before a host that is off, and its command leaves that host out', async () => {
