@@ -42,7 +42,7 @@ export const table = (columns: string[], rows: string[][], width = Number.POSITI
 /** An indented table. In a narrow window, optional columns are dropped before rows wrap. */
 export const tableLines = (layout: Layout, { columns, rows, optional = [] }: Table): string[] => {
   const lines = table(columns, rows, layout.width - 2)
-  const at = columns.indexOf(optional[0] ?? '')
+  const at = optional[0] ? columns.indexOf(optional[0]) : -1
   // More lines than the header and the rows mean that a row was wrapped.
   if (at >= 0 && lines.length > rows.length + 1) {
     const without = (cells: string[]) => cells.filter((_, i) => i !== at)

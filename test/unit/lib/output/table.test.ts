@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { table } from '../../../../lib/output/table.ts'
+import { layout } from '../../../../lib/output/screen.ts'
+import { table, tableLines } from '../../../../lib/output/table.ts'
 
 const columns = ['host', 'finding']
 const rows = [
@@ -42,4 +43,9 @@ test('a path that cannot be folded also makes blocks', () => {
     'a-client-with-a-name',
     `  FOLDER  ${path}`,
   ])
+})
+
+test('a narrow table keeps a column without a name', () => {
+  const wide = { columns: ['', 'now'], rows: [['revision', 'word '.repeat(20)]] }
+  assert.match(tableLines(layout(80, false, false), wide).join(), /revision/)
 })
