@@ -42,7 +42,9 @@ export default runbook(
       'Check for data of another cluster',
       firstFailure(membersOf(state, members).map(dataWithoutSettings)),
     )
-    if (!membersWillJoin) await check('Check for members that lost their data', warnOfLostData(state))
+    const loss = !membersWillJoin && (await warnOfLostData(state))
+    await check('Check for members that lost their data', loss)
+    if (loss && !run.isIncluded) run.suggest(loss.details.next)
 
     // 2. Create the directories. A package or an earlier installation may have given /var/lib/etcd to the user etcd.
     await giveDataParentsToRoot(run, members)
