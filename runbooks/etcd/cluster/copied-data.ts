@@ -2,7 +2,7 @@ import { listOption, type Problem, refused, runbookCommand } from '../../../lib/
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import { listed, names } from '../../../lib/util/text.ts'
-import { UNIT } from '../inventory/paths.ts'
+import { pair, UNIT } from '../inventory/paths.ts'
 import { distinctVoters } from './identity.ts'
 import { lostSettingsFile } from './lost-settings.ts'
 import { copiedEntry, hasPeerEndpoint, peerEndpoint } from './member-list.ts'
@@ -16,6 +16,13 @@ const originalOf = (copy: Member): Member | undefined =>
 
 const withSameId = (members: Member[]): Member[] =>
   members.filter(one => one.id && members.some(other => other !== one && other.id === one.id))
+
+const lostCertificate = async (member: Member): Promise<boolean> => {
+  const used = [pair('server'), pair('peer')].filter(({ certificate }) =>
+    Object.values(member.settings ?? {}).includes(certificate),
+  )
+  return (await Promise.all(used.map(({ certificate }) => member.text(certificate)))).includes(undefined)
+}
 
 /** The hosts with copied data, and their originals. While both run, each seems to have many other faults. */
 export const sharingAnId = ({ members, lists }: ClusterState): Member[] =>
@@ -52,6 +59,10 @@ export const copiedData = async (members: Member[]): Promise<Problem | undefined
       running.map(copy => onHost(copy, `systemctl stop ${UNIT}`)),
       isMajority(others)
         ? [
+            (await hostsWhere(unready, lostCertificate)).length > 0 && [
+              'install the deleted certificates:',
+              runbookCommand('05-pki'),
+            ],
             unready.length > 0 && [
               `write the settings of ${names(unready)}, and start etcd:`,
               runbookCommand('04-cluster', listOption('--limit', unready)),

@@ -76,6 +76,8 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   const { survivors, unsaved } = await findSurvivors(run)
 
   const withLog = (await inspectMembers(unsaved)).filter(member => member.hasWal)
+  // A member that is still starting gives no backup. But a restart builds its deleted database again from a complete log.
+  const withoutDatabase = withLog.flatMap(({ name, lacksDatabase }) => (lacksDatabase ? name : []))
   const replay = sh`
     systemctl reset-failed etcd.service 2>/dev/null || :
     systemctl start etcd.service --no-block
@@ -99,6 +101,7 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
       files: { copy: `${staging(host)}/survivor.db` },
     }
     await host.change({ ...dataTimeout(cluster), ...onFailure, growth })`
+      ${withoutDatabase.includes(host.name) ? stopMember(host) : []}
       ${withLog.some(({ name }) => name === host.name) ? replay : []}
       ${stopMember(host)}
       save_survivor ${data} ${staging(host)} ${etcdutl}`

@@ -92,3 +92,15 @@ test('a restore does not promise to keep a deleted database', async () => {
   assert.match(w.asked[0]!, /database of etcd1 is deleted.*lost for good/)
   assert.doesNotMatch(w.asked.join(), /renamed data of etcd1/)
 })
+
+test('a starting member with a deleted database restarts, so that etcd builds it from the log', async () => {
+  const w = twoSurvivors('')
+  const etcd1 = Object.assign(w.machines.get('etcd1')!, {
+    runs: false,
+    whileDown: { ActiveState: 'activating' },
+  })
+  etcd1.files.set('/var/lib/etcd/etcd1.etcd/member/snap', entry())
+  w.quitAt('Fetch the data of etcd1, revision 10')
+  await assert.rejects(w.restore([...KEEP, 'etcd1', '--confirm']))
+  assert.match(w.log.filter(line => line.startsWith('etcd1')).join(), /systemctl stop.*systemctl start/)
+})

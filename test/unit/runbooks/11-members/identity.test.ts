@@ -3,9 +3,11 @@ import { test } from 'node:test'
 import members from '../../../../runbooks/11-members.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { possibleVoters } from '../../../../runbooks/etcd/health/election.ts'
+import { configFile, pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { removeEntry } from '../../../../runbooks/etcd/service/remove-entry.ts'
 import {
   clusterWith,
+  config,
   DOWN,
   entry,
   type Hosts,
@@ -102,4 +104,17 @@ test('without quorum, the database shows the original, and status does not advis
     etcd3: stopped,
   })
   assert.match(first!, /^copied-data: .*04-cluster.ts --limit etcd2,etcd3\n.*--replace etcd1$/s)
+})
+
+test('the original of a copy gets its deleted certificates before it starts', async () => {
+  const stopped = { ...DOWN, units: { 'etcd.service': { ActiveState: 'inactive' } } }
+  const outputs = { log_header: '08 01 10 05 1a 04 08 02 10 07', stored_peer_url: 'https://10.0.0.12:2380' }
+  const { certificate } = pair('peer')
+  const texts = { [configFile]: `${config()}peer-cert-file: ${certificate}\n`, [certificate]: undefined! }
+  const [first] = await findings({
+    etcd1: { ...stopped, outputs },
+    etcd2: { ...stopped, outputs, texts },
+    etcd3: stopped,
+  })
+  assert.match(first!, /^copied-data: .*05-pki.*04-cluster/s)
 })
