@@ -2,12 +2,10 @@ import { type Completer, createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { interrupted, PERMANENT, usage } from '../errors/problem.ts'
 import type { Emit } from '../output/events.ts'
+import { questionLines } from '../output/screen.ts'
 import { limiter } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
-import { plain, wrap } from '../util/text.ts'
 import { SIGNALS } from './interrupts.ts'
-
-const ANSWER_WIDTH = ' yes'.length
 
 type Terminal = { input: NodeJS.ReadableStream; output: NodeJS.WritableStream & { columns?: number } }
 
@@ -27,7 +25,7 @@ const line = (
   completer?: Completer,
 ): Promise<string | undefined> =>
   new Promise(resolve => {
-    const lines = wrap(plain(question).trimEnd(), (output.columns || Number.POSITIVE_INFINITY) - ANSWER_WIDTH)
+    const lines = questionLines(question, output.columns || Number.POSITIVE_INFINITY)
     const prompt = `${lines.pop()} `
     output.write(lines.map(text => `${text}\n`).join('') + (hidden ? prompt : ''))
     const terminal = (input as { isTTY?: boolean }).isTTY === true

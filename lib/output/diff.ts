@@ -1,17 +1,18 @@
 import { createRequire } from 'node:module'
-import { count, linesOf, plain, wrap, wrapAfter } from '../util/text.ts'
+import { count, plain, wrap, wrapAfter } from '../util/text.ts'
 import type { ChangeNote } from './events.ts'
+import { withoutPem } from './pem.ts'
 import { redact } from './redact.ts'
 import type { Layout } from './screen.ts'
 
 const require = createRequire(import.meta.url)
 
-/** The hunks of a unified diff, without secrets. Empty when the texts are equal. */
+/** The hunks of a unified diff, without secrets and PEM. Empty when the texts are equal. */
 export const unifiedDiff = (before: string, after: string, context = 3): string => {
   if (before === after) return ''
   // Loaded late, as most runs show none.
   const { createTwoFilesPatch, OMIT_HEADERS }: typeof import('diff') = require('diff/lib/patch/create.js')
-  return createTwoFilesPatch('', '', redact(before), redact(after), '', '', {
+  return createTwoFilesPatch('', '', redact(withoutPem(before)), redact(withoutPem(after)), '', '', {
     context,
     headerOptions: OMIT_HEADERS,
   })
@@ -47,11 +48,11 @@ export const grouped = (changes: ChangeNote[]): (ChangeNote & { hosts: string[] 
 }
 
 /** Longer diffs need --verbose. */
-const MOST_LINES = 40
+export const MOST_LINES = 40
 
-const diffLines = ({ paint, verbose }: Layout, diff: string): string[] => {
+const diffLines = ({ paint, verbose }: Layout, diff: string, most: number): string[] => {
   const lines = plain(diff).trimEnd().split('\n')
-  const shown = verbose || lines.length <= MOST_LINES ? lines : lines.slice(0, MOST_LINES - 1)
+  const shown = verbose || lines.length <= most ? lines : lines.slice(0, most - 1)
   const left = lines.length - shown.length
   const styles: Record<string, (line: string) => string> = {
     '@': paint.cyan,
@@ -65,8 +66,8 @@ const diffLines = ({ paint, verbose }: Layout, diff: string): string[] => {
   ]
 }
 
-/** Shorter diffs are shown for each host, even if they are similar. */
-const LONG_DIFF = 20
+/** Shorter diffs are shown for each host, even if they are similar. One changed line with its context is shorter. */
+const LONG_DIFF = 11
 
 /** Replaces a long diff by a remark if an earlier host has it too, apart from its data directory and IPv4 addresses. */
 const withoutSimilar = (groups: ReturnType<typeof grouped>) => {
@@ -74,20 +75,20 @@ const withoutSimilar = (groups: ReturnType<typeof grouped>) => {
     what + diff.replace(/\d{1,3}(\.\d{1,3}){3}/g, '').replaceAll(`/${host}.`, '')
   return groups.map(group => {
     const first = groups.find(other => pattern(other) === pattern(group))!
-    if (first === group || linesOf(group.diff ?? '').length < LONG_DIFF) return group
+    if (first === group || (group.diff ?? '').split('\n').length < LONG_DIFF) return group
     const how = `${group.how} like ${first.host}, with other addresses (see --verbose)`
     return { ...group, how, diff: undefined }
   })
 }
 
 /** What changes where, below a step's line: each diff once, with the other hosts that get the same one. */
-export const changeLines = (layout: Layout, changes: ChangeNote[]): string[] =>
+export const changeLines = (layout: Layout, changes: ChangeNote[], mostDiffLines = MOST_LINES): string[] =>
   (layout.verbose ? grouped(changes) : withoutSimilar(grouped(changes))).flatMap(
     ({ hosts, what, how, diff }) => {
       const [first, ...others] = hosts
       const names = diff === undefined ? hosts.join(', ') : first
       const [head = '', ...rest] = wrap(plain(`${names}  ${what}  ${how}`).trim(), layout.width - 8)
-      const below = [...rest, ...(diff === undefined ? [] : diffLines(layout, diff))]
+      const below = [...rest, ...(diff === undefined ? [] : diffLines(layout, diff, mostDiffLines))]
       return [
         `      ${head}`,
         ...below.map(line => `        ${line}`.trimEnd()),

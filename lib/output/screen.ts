@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util'
 import { Chalk } from 'chalk'
-import { displayWidth, duration, pad, plain, truncate, wrapAfter } from '../util/text.ts'
+import { displayWidth, duration, pad, plain, truncate, wrap, wrapAfter } from '../util/text.ts'
 import { type Bar, barLine, barText } from './bar.ts'
 
 /** A place to print: process.stdout, or anything with `write`. */
@@ -28,6 +28,16 @@ export const canRewrite = (stream: Output, env: Environment = process.env): bool
 /** The width of the window. Undefined without a terminal. A pty whose size was never set reports 0. */
 export const columnsOf = (stream: Output): number | undefined =>
   stream.isTTY ? stream.columns || 80 : undefined
+
+/** The rows that these lines take in a window, which wraps long lines. */
+export const rowsOf = (lines: string[], columns: number): number =>
+  lines.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(plain(line)) / columns)), 0)
+
+const ANSWER_WIDTH = ' yes'.length
+
+/** Wraps a question, and leaves room for its answer. */
+export const questionLines = (question: string, columns: number): string[] =>
+  wrap(plain(question).trimEnd(), columns - ANSWER_WIDTH)
 
 /** Longer lines are hard to read, even in a wide window. */
 const WIDEST = 93
@@ -82,9 +92,6 @@ export const shareScreen = (streams: Output[]): void => {
 export const region = (stream: Output) => {
   let shown: string[] = []
   const columns = () => Math.max(20, stream.columns || 80)
-  /** Counts rows at the current width, because a resized window rewraps the lines. */
-  const rowsOf = (lines: string[]) =>
-    lines.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / columns())), 0)
   const write = (text: string) => {
     isRegionWriting = true
     stream.write(text)
@@ -92,7 +99,8 @@ export const region = (stream: Output) => {
   }
   const erase = () => {
     if (!shown.length) return
-    const rows = rowsOf(shown)
+    // A resized window rewraps the lines.
+    const rows = rowsOf(shown, columns())
     shown = []
     write(`\r${rows > 1 ? `\x1b[${rows - 1}A` : ''}\x1b[J`)
   }
@@ -105,7 +113,7 @@ export const region = (stream: Output) => {
       eraseRegion = erase
       const bare = lines.map(line => stripVTControlCharacters(line))
       shown = bare.map(line => truncate(line, width))
-      while (shown.length > 1 && rowsOf(shown) > (stream.rows ?? 24) - 2) shown.pop()
+      while (shown.length > 1 && rowsOf(shown, columns()) > (stream.rows ?? 24) - 2) shown.pop()
       write(shown.map((cut, at) => (cut === bare[at] ? lines[at] : cut)).join('\n'))
     },
   }

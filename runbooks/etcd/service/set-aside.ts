@@ -74,13 +74,17 @@ export async function confirmSetAside(
     ...(unknown.length ? [notCompared(unknown, kept)] : []),
     ...deleted.map(member => cannotBeRenamed(member, kept)),
   ]
-  await report(
-    losses.map(message => warning(message, { kind })),
-    doubts.map(message => notice(message, { kind })),
-  )
   const risks = acceptsUnknown ? losses : [...losses, ...doubts]
   const text = [question || [], risks].flat().join('\n')
-  if (text) await (allowsYes && !risks.length ? agree : agreeByName)(text)
+  try {
+    if (text) await (allowsYes && !risks.length ? agree : agreeByName)(text)
+  } finally {
+    // --confirm-cluster and --dry-run do not show the question. After a question, the terminal leaves these lines out.
+    await report(
+      losses.map(message => warning(message, { kind })),
+      doubts.map(message => notice(message, { kind })),
+    )
+  }
 
   for (const [at, member] of members.entries()) known.set(keyOf(member), answers[at]!)
   accepted.set(cluster, known)

@@ -108,3 +108,12 @@ test('renamed data without keys is an error only for a prefix', async () => {
   await w.restore(['--all-keys', '--database', 'etcd3:/old/db'])
   await assert.rejects(w.restore(['--keys', '/a/', '--database', 'etcd3:/old/db']), /no keys under/)
 })
+
+test('a risk is not shown above the question that names it, but has its event after any answer', async () => {
+  const [w, unanswered] = [withHash(2), withHash(2)]
+  w.onAsked(() => assert.deepEqual(risks(w), []))
+  await w.join(w.cluster, REPLACE)
+  unanswered.closeTerminal()
+  await assert.rejects(unanswered.join(unanswered.cluster, REPLACE), { exit: 2 })
+  assert.deepEqual([risks(w).length, risks(unanswered).length], [1, 1])
+})
