@@ -86,6 +86,7 @@ async function migrate(run: Run) {
 
   // c. HAProxy and the clients switch to https. Then the members close http.
   const isMigrating = (await membersNotYetIn(cluster, 'tls')).length > 0
+  cluster.wouldServeTls = isMigrating && run.options.dryRun
   const proxies = isMigrating ? await hostsWhere(loadBalancers, hasHaproxy) : []
   await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService)
   const stillHttp = await membersNotYetIn(cluster, 'tls')
@@ -97,7 +98,7 @@ async function migrate(run: Run) {
 /** etcdctl with the endpoints of all members and the admin certificate. */
 export async function etcdctls(host: Host) {
   const { cluster, tlsPhase = 'tls' } = await inspectMember(host)
-  const text = template('etcdctls.sh', wrapperValues(cluster, host, tlsPhase))
+  const text = template('etcdctls.sh', wrapperValues(cluster, host, cluster.wouldServeTls ? 'tls' : tlsPhase))
   return [file(paths.wrapperFile(cluster), text, { mode: '0755' })]
 }
 

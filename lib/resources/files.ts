@@ -139,6 +139,7 @@ export const file =
       resource,
       how: !found ? 'create' : isManaged ? 'update' : 'replace',
       ...(found || shown ? { diff } : { content: hideDiff ? undefined : text }),
+      ...(!isHidden && { text }),
       refusalWithoutAdopt: found || mayOverrideVendorUnit ? unmanaged : await hiddenUnit(host, path),
       script: sh`
         ${isManaged && (found || !fromPackage) ? [] : sh`keep_before ${path}`}

@@ -1,5 +1,6 @@
 import type { Options } from '../cli/options.ts'
 import { failed, type Problem } from '../errors/problem.ts'
+import { unifiedDiff } from '../output/diff.ts'
 import type { ChangeNote, Emit } from '../output/events.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
 import { type Script, sh } from './script.ts'
@@ -17,6 +18,8 @@ export type Change = {
   diff?: string
   /** The text of a new file, unless it is a secret. */
   content?: string
+  /** The text of a file after the change, if a diff may show it. Later steps of a dry run compare with it. */
+  text?: string
   /** A running service must restart to see the change. */
   restarts?: boolean
   /** systemd must reload its units afterwards. `included`: the script does that, also for the change before it. */
@@ -40,13 +43,25 @@ export type Drift = { host: Host; changes: Change[] }
 export const compare = async (host: Host, resources: Resource[]): Promise<Change[]> =>
   (await Promise.all(resources.map(resource => resource(host)))).flatMap(change => change ?? [])
 
-const noteOf = ({ name }: Host, { resource, how, diff, content }: Change): ChangeNote => ({
-  host: name,
-  what: resource,
-  how,
-  diff,
-  content,
-})
+/** The `text` of each note's change. It is not a field of the note, because events would repeat the whole file. */
+const textAfter = new WeakMap<ChangeNote, string | undefined>()
+
+const noteOf = ({ name }: Host, { resource, how, diff, content, text }: Change): ChangeNote => {
+  const note = { host: name, what: resource, how, diff, content }
+  textAfter.set(note, text)
+  return note
+}
+
+/** A dry run writes nothing, so a later step finds the `planned` differences again. Returns only its own difference. */
+const withoutPlanned = (planned: ChangeNote[], host: Host, change: Change): Change[] => {
+  const note = noteOf(host, change)
+  const earlier = planned.filter(other => other.host === note.host && other.what === note.what)
+  if (earlier.some(other => JSON.stringify(other) === JSON.stringify(note))) return []
+  const before = earlier.map(other => textAfter.get(other)).at(-1)
+  if (before === undefined || change.text === undefined) return [change]
+  const diff = unifiedDiff(before, change.text)
+  return diff ? [{ ...change, how: 'update', diff, content: undefined }] : []
+}
 
 /** @throws Problem exit 5 for an unmanaged file, unless --adopt was given */
 export const findDrift = async (
@@ -54,12 +69,11 @@ export const findDrift = async (
   hosts: Host[],
   resourcesOf: ResourcesOf,
 ): Promise<Drift[]> => {
-  // A dry run writes nothing, so later steps find the same difference again. Only the first step would change it.
-  const isPlanned = (note: ChangeNote) =>
-    log.planned.some(other => JSON.stringify(other) === JSON.stringify(note))
   const all = await onAll(hosts, async host => ({
     host,
-    changes: (await compare(host, await resourcesOf(host))).filter(one => !isPlanned(noteOf(host, one))),
+    changes: (await compare(host, await resourcesOf(host))).flatMap(one =>
+      withoutPlanned(log.planned, host, one),
+    ),
   }))
   const [unmanaged] = all.flatMap(({ host, changes }) =>
     changes.flatMap(change => (host.wouldChange(change.resource) ? [] : (change.refusalWithoutAdopt ?? []))),

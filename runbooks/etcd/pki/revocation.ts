@@ -1,4 +1,5 @@
 import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { unifiedDiff } from '../../../lib/output/diff.ts'
 import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
@@ -72,7 +73,11 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
     serial => !crls.length || crls.some(crl => crl.includes(serial)),
   )
   const all = [...new Set([...own, ...agreed, ...begun, ...revoked])].sort()
-  return file(revokedFile, encodeCrl(all), { hideDiff: true, marker: CRL_DATE })(host)
+  const change = await file(revokedFile, encodeCrl(all), { hideDiff: true, marker: CRL_DATE })(host)
+  // A CRL is binary, and has only the serial number of each certificate.
+  const asText = (serials: string[]) => serials.map(serial => `revoked serial number ${serial}\n`).join('')
+  const text = asText(all)
+  return change && { ...change, text, diff: unifiedDiff(asText(own.toSorted()), text) || change.diff }
 }
 
 /** Written by `close_connections`. Contains `restart` if the kernel cannot close connections. */

@@ -94,8 +94,29 @@ test('on a cluster that already uses TLS, an outdated HAProxy is left to 07', as
   assert.doesNotMatch(JSON.stringify(w.events), /Switch the health checks/)
 })
 
+test('the dry run of a migration shows the health checks with TLS', async () => {
+  const { w } = await plainCluster({ loadBalancer: true })
+  w.write('lb1', haproxyConfig, HEADER)
+  await w.run(tls, ['--dry-run'])
+  assert.match(JSON.stringify(w.events), /Switch the health checks.*check-ssl/)
+})
+
 test('a migration does not finish a canary upgrade', async () => {
   const { w } = await plainCluster({ style: 'flags' })
   for (const [at, machine] of [...w.machines.values()].entries()) machine.version = at ? '3.5.33' : '3.6.14'
   await assert.rejects(w.run(tls), /An upgrade is not finished/)
+})
+
+test('each step of a dry run shows the difference that it makes in the real run', async () => {
+  const { w } = await plainCluster()
+  const differences = async (words: string[]) => {
+    w.events.length = 0
+    await w.run(tls, words)
+    return w.events
+      .flatMap(event => (event.event === 'step-end' ? event.changes : []))
+      .filter(({ host, what }) => host === 'etcd2' && what.startsWith('file '))
+  }
+  const planned = await differences(['--dry-run'])
+  assert.equal(planned.filter(({ what }) => what.endsWith(configFile)).length, 3)
+  assert.deepEqual(planned, await differences([]))
 })

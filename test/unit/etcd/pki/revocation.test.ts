@@ -85,3 +85,11 @@ test('a connection that survives two tries needs a restart, but a new connection
     assert.equal(box.read('marker'), result)
   }
 })
+
+test('the diff of a CRL has the serial numbers', async () => {
+  const crl = encodeCrl(['4711']).toString('base64')
+  const answer = (query: string) => (query.includes('base64') ? crl : undefined)
+  const { members } = await fakeCluster(cluster(temporaryFolder()), () => answer)
+  const change = await revocationList(members[0]!, ['80AB'])
+  assert.match(change!.diff!, /\n revoked serial number 4711\n\+revoked serial number 80AB\n$/)
+})
