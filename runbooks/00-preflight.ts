@@ -8,7 +8,7 @@ import { hasUnverifiedChange } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { bytes } from '../lib/util/text.ts'
-import { haproxySettings } from './07-haproxy.ts'
+import { driftOfSharedServices } from './07-haproxy.ts'
 import { missingCopyProgram } from './etcd/backup/copy.ts'
 import { invalidSchedule } from './etcd/backup/schedule.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
@@ -27,7 +27,6 @@ import {
   firewallRules,
   firewallUnit,
   firewallUnitFile,
-  haproxyConfig,
   moveMarker,
 } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -139,16 +138,15 @@ async function laterFailure(hosts: Host[], adopt = false) {
       const { virtualAddress } = host.cluster
       return [
         virtualAddress && virtualIpInUse(host, virtualAddress.address),
-        !adopt && unmanagedHaproxy(host),
+        !adopt && unmanagedServices(host),
       ]
     }),
   )
   return problems.find(({ level }) => level === 'fail')
 }
 
-async function unmanagedHaproxy(host: Host) {
-  if ((await hasHaproxy(host)) || !(await host.text(haproxyConfig))) return
-  return (await compare(host, await haproxySettings(host))).map(change => change.refusalWithoutAdopt)
+async function unmanagedServices(host: Host) {
+  return (await driftOfSharedServices(host)).changes.map(change => change.refusalWithoutAdopt)
 }
 
 async function tableRows(host: Host, findings: HostProblem[], dryRun?: boolean) {

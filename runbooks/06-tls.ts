@@ -18,7 +18,7 @@ import type { Service } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { names } from '../lib/util/text.ts'
-import { haproxyService, haproxySettings } from './07-haproxy.ts'
+import { confirmLostServices, haproxyService, haproxySettings } from './07-haproxy.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember } from './etcd/cluster/state.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
@@ -68,6 +68,7 @@ async function migrate(run: Run) {
   await check('Check that the members are ready for TLS', notReadyForTls(state))
   await check('Check that the database fits the quota', quotaTooSmall(state))
   await check('Check that a firewall guards the metrics port', metricsPortWithoutFirewall(members))
+  if ((await membersNotYetIn(cluster, 'tls')).length) await confirmLostServices(run)
 
   const restart = restartForTls(run, 'Migrate the running cluster to TLS, one member at a time?')
 

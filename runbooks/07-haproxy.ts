@@ -14,11 +14,13 @@
 //   /etc/keepalived/keepalived.conf                             from templates/keepalived.conf
 
 import { notice, runbookCommand } from '../lib/errors/problem.ts'
-import { file } from '../lib/resources/files.ts'
+import { file, MANAGED } from '../lib/resources/files.ts'
 import { osPackage } from '../lib/resources/packages.ts'
 import { running } from '../lib/resources/systemd.ts'
-import { type Host, reachable } from '../lib/steps/host.ts'
+import { compare, type Drift } from '../lib/steps/ensure.ts'
+import { type Host, onAll, reachable } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
+import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
@@ -31,6 +33,7 @@ import { endDrains } from './etcd/network/drain.ts'
 import { backendsDown, runsHaproxy } from './etcd/network/haproxy.ts'
 import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
 import { confirmChangedEndpoint, wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
+import { haproxyLosses, otherProxies, otherVirtualIps } from './etcd/network/other-services.ts'
 import { standbyFirst } from './etcd/network/virtual-ip.ts'
 import { readProvidedCertificates } from './etcd/pki/provided.ts'
 import { wouldBreakHaproxy } from './etcd/service/pending-endpoints.ts'
@@ -39,9 +42,10 @@ import {
   portWithoutFirewall,
   retryDuringStartup,
   testLoadBalancers,
+  wouldEndOtherServices,
   wouldInstallHaproxy,
 } from './tasks/07-haproxy/checks.ts'
-import { removeKeepalived, setUpKeepalived } from './tasks/07-haproxy/keepalived.ts'
+import { keepalivedSettings, removeKeepalived, setUpKeepalived } from './tasks/07-haproxy/keepalived.ts'
 import { formerLoadBalancers, revokeRemovedLoadBalancers } from './tasks/07-haproxy/revoke.ts'
 
 export default runbook(
@@ -57,7 +61,11 @@ export default runbook(
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
     next: runbookCommand('08-backup'),
-    guardWhenIncluded: run => [wouldMoveEndpoint(run), wouldInstallHaproxy(run)],
+    guardWhenIncluded: run => [
+      wouldMoveEndpoint(run),
+      wouldInstallHaproxy(run),
+      wouldEndOtherServices(run, driftOfSharedServices),
+    ],
     guardWhenRunDirectly: run => [wouldBreakHaproxy(run), portWithoutFirewall(run)],
     issuesOrRevokesCertificates: async run => (await formerLoadBalancers(run)).some(isRevocable),
     // Health checks verify the names in provided certificates.
@@ -114,6 +122,7 @@ export async function haproxySettings(host: Host) {
       restartsIfChanged: true,
       checkedBy: 'haproxy -c -f',
       fromPackage: 'haproxy',
+      lossesOf: haproxyLosses,
     }),
   ]
 }
@@ -132,4 +141,23 @@ export const haproxyService: Service = {
     wait_for_new_worker haproxy.service /etc/haproxy/haproxy.cfg
     wait_ready haproxy.service`,
   unavailable: host => waitFor(host.cluster, () => backendsDown(host)),
+}
+
+/** The changes to a HAProxy or keepalived that is unmanaged, or that serves more than etcd. For checks at the start of a run. */
+export async function driftOfSharedServices(host: Host): Promise<Drift> {
+  const [haproxy, keepalived] = await Promise.all([
+    host.text(paths.haproxyConfig),
+    host.cluster.virtualAddress && host.text(paths.keepalivedConfig),
+  ])
+  const sharesHaproxy = haproxy && (!haproxy.includes(MANAGED) || otherProxies(haproxy).length > 0)
+  const resources = [
+    ...(sharesHaproxy ? await haproxySettings(host) : []),
+    ...(otherVirtualIps(keepalived).length ? await keepalivedSettings(host) : []),
+  ]
+  return { host, changes: await compare(host, resources) }
+}
+
+/** Asks before the members change. Afterwards, HAProxy may need its new file to serve them. */
+export async function confirmLostServices({ loadBalancers, losses }: Run) {
+  await losses.confirm(await onAll(reachable(loadBalancers), driftOfSharedServices))
 }

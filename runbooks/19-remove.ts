@@ -33,6 +33,7 @@ import * as paths from './etcd/inventory/paths.ts'
 import { includedHosts } from './etcd/inventory/without.ts'
 import { WITHOUT_QUORUM } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
+import { handAddedServices } from './etcd/network/other-services.ts'
 import { firewallService, noFirewall } from './etcd/service/firewall.ts'
 import { dataPaths, stopMember } from './etcd/service/replace-data.ts'
 import { confirmSetAside, setAside } from './etcd/service/set-aside.ts'
@@ -202,6 +203,7 @@ async function confirm(run: RemoveRun, machines: Host[]) {
   await report(
     connected.length > 0 && warning(`Clients are connected from ${listed(connected)}.`),
     users.length > 0 && warning(`The inventory lists these clients: ${listed(users)}.`),
+    machines.map(handAddedServices),
     options.own.has('skip-backup') && warning('This run takes no last backup.'),
   )
   const question = `All clients lose the cluster ${cluster.name}. This removes it from ${names(machines)}.

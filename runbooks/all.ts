@@ -7,7 +7,7 @@ import datadir from './03-datadir.ts'
 import startCluster from './04-cluster.ts'
 import pki from './05-pki.ts'
 import tls from './06-tls.ts'
-import haproxy from './07-haproxy.ts'
+import haproxy, { confirmLostServices } from './07-haproxy.ts'
 import backup from './08-backup.ts'
 import clientAccess from './13-client-access.ts'
 import { clientNames } from './etcd/clients/access.ts'
@@ -76,6 +76,7 @@ export default runbook(
     await confirmNewClientPort(run)
 
     await include(preflight, { membersWillStart: true })
+    await confirmLostServices(run)
     const hasOldRules = await keepsOldRules(run)
     await include(install)
     await include(unit)

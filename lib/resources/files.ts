@@ -4,6 +4,7 @@ import { PERMANENT, paste, refused } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
 import type { Resource } from '../steps/ensure.ts'
 import type { Host } from '../steps/host.ts'
+import { describeLoss, type Loss } from '../steps/losses.ts'
 import { type Content, sh, upload } from '../steps/script.ts'
 import { bytesOf, Secret } from '../util/secret.ts'
 
@@ -49,6 +50,8 @@ type FileOptions = Partial<Attributes> & {
   fromPackage?: string
   /** For a unit: it may hide a unit of the same name in another directory, without --adopt. */
   mayOverrideVendorUnit?: boolean
+  /** What stops working if the text `after` replaces the text `before`. */
+  lossesOf?: (before: string, after: string) => Loss[]
   /** Show a new file also without --verbose. */
   shown?: boolean
   /** Show only checksums. It is the default for a `Secret`, which also has mode 0600 by default. */
@@ -109,6 +112,7 @@ export const file =
       checkedBy,
       fromPackage,
       mayOverrideVendorUnit,
+      lossesOf,
       shown,
       hideDiff = content instanceof Secret,
     } = options
@@ -130,16 +134,24 @@ export const file =
     // The old text is known to have no secret only if it is public, or if it is an earlier version of the same private file.
     const isHidden = hideDiff || (found && !isPublic(found) && (!isManaged || isPublic(wanted)))
     const diff = isHidden ? `sha256 ${found?.sha256 ?? 'none'}\n    -> ${sum}` : unifiedDiff(before, text)
+    const isPackaged = !isManaged && fromPackage && (await isAsPackaged(host, path, fromPackage))
+    const losses = isPackaged ? [] : (lossesOf?.(before, text) ?? []).filter(({ items }) => items.length)
     const unmanaged =
-      isManaged || (fromPackage && (await isAsPackaged(host, path, fromPackage)))
+      isManaged || isPackaged
         ? undefined
-        : unmanagedFile(host, `${path} ${isMasked ? 'is masked' : 'was not written by these runbooks'}`, diff)
+        : unmanagedFile(
+            host,
+            `${path} ${isMasked ? 'is masked' : 'was not written by these runbooks'}`,
+            diff,
+            losses[0],
+          )
     // In a dry run, the package has not written its file yet.
     return {
       resource,
       how: !found ? 'create' : isManaged ? 'update' : 'replace',
       ...(found || shown ? { diff } : { content: hideDiff ? undefined : text }),
       ...(!isHidden && { text }),
+      ...(losses.length > 0 && { losses }),
       refusalWithoutAdopt: found || mayOverrideVendorUnit ? unmanaged : await hiddenUnit(host, path),
       script: sh`
         ${isManaged && (found || !fromPackage) ? [] : sh`keep_before ${path}`}
@@ -152,14 +164,16 @@ export const file =
     }
   }
 
-/** The refusal that --adopt overrides. */
-export const unmanagedFile = (host: Host, message: string, output?: string) =>
+/** The refusal that --adopt overrides. A known loss replaces the diff, in which it would be overlooked. */
+export const unmanagedFile = (host: Host, message: string, diff?: string, loss?: Loss) =>
   refused(`${message}, on ${host.name}`, {
     kind: PERMANENT,
     host: `${host.name} (${host.address})`,
-    output,
+    ...(loss ? { because: `if it is replaced, ${describeLoss(loss)}` } : { output: diff }),
     state: 'it was not changed',
-    next: 'move it away, or add --adopt to replace it and keep a copy as .before',
+    next: loss
+      ? [`${loss.instead}.`, 'If that loss is intended, add --adopt. It keeps a copy as .before']
+      : 'check which programs need it. Then move it away, or add --adopt to replace it and keep a copy as .before',
   })
 
 /** Removes a managed file. An unmanaged file stays. The text is shown only if every user can read it. */

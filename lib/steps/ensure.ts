@@ -3,6 +3,7 @@ import { failed, type Problem } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
 import type { ChangeNote, Emit } from '../output/events.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
+import type { Loss, Losses } from './losses.ts'
 import { type Script, sh } from './script.ts'
 import type { Apply, Steps } from './steps.ts'
 
@@ -26,6 +27,8 @@ export type Change = {
   daemonReload?: boolean | 'included'
   /** These runbooks did not write what is there. Only --adopt replaces it. */
   refusalWithoutAdopt?: Problem
+  /** What stops working. The run names it, and asks. */
+  losses?: Loss[]
   /** Seconds, if the script takes more than a minute. */
   timeout?: number
 }
@@ -38,6 +41,14 @@ export type ResourcesOf = (host: Host) => Resource[] | Promise<Resource[]>
 
 /** A host that differs from its resources. */
 export type Drift = { host: Host; changes: Change[] }
+
+/** Adds losses to the change of a resource. `lossesOf` runs only if the host differs, so an idle run reads nothing for it. */
+export const withLosses =
+  (resource: Resource, lossesOf: () => Loss[] | Promise<Loss[]>): Resource =>
+  async host => {
+    const change = await resource(host)
+    return change && { ...change, losses: await lossesOf() }
+  }
 
 /** Compares a host with its resources, and changes nothing. */
 export const compare = async (host: Host, resources: Resource[]): Promise<Change[]> =>
@@ -97,7 +108,7 @@ export const describe = (drift: Drift[], minimumTimeout = COMMAND_TIMEOUT) => ({
 
 /** Shows how hosts differ from their resources, above a question that covers a later step. */
 export const showDrift = async (
-  { options, emit }: { options: Options; emit: Emit },
+  { options, emit, losses }: { options: Options; emit: Emit; losses: Losses },
   hosts: Host[],
   resourcesOf: ResourcesOf,
 ): Promise<void> => {
@@ -107,6 +118,7 @@ export const showDrift = async (
     changes: await compare(host, await resourcesOf(host)),
   }))
   emit({ event: 'plan', changes: describe(drift).notes })
+  await losses.show(drift)
 }
 
 /** Changes all these hosts at the same time. */
@@ -132,9 +144,10 @@ export const stillDiffers = ({ host, changes }: Drift): Problem =>
 export const ensure = async (steps: Steps, title: string, hosts: Host[], resourcesOf: ResourcesOf) => {
   if (!hosts.length) return
   await steps.step(title, hosts, async (apply, confirm) => {
-    // Hosts can change while --confirm waits for an answer, so they are compared again afterwards.
+    // Hosts can change while a question waits for an answer, so they are compared again afterwards.
     if (steps.options.confirm && (await findDrift(steps, hosts, resourcesOf)).length) await confirm()
-    const drift = await findDrift(steps, hosts, resourcesOf)
+    let drift = await findDrift(steps, hosts, resourcesOf)
+    while (await steps.forRunbooks.losses.confirm(drift)) drift = await findDrift(steps, hosts, resourcesOf)
     await writeAll(steps, apply, title, drift)
     if (!drift.length || steps.options.dryRun) return
     const [remaining] = await findDrift(steps, hosts, resourcesOf)

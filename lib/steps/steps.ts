@@ -16,6 +16,7 @@ import { remarkOf } from '../output/lines.ts'
 import { commandLog } from './command-log.ts'
 import type { FactCache } from './facts.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
+import { trackLosses } from './losses.ts'
 import type { Progress } from './progress.ts'
 
 /** The operator's side of a run. */
@@ -221,6 +222,9 @@ export const createSteps = (
 
     /** Shows warnings and notices, each once in a run. */
     report,
+
+    /** Names what changes take away, for a runbook that asks before the step. */
+    losses: trackLosses(report, question => ask(question, prompts.agree)),
   }
   return { forRunbooks, step, mutate, excuse, options, emit, progress, log }
 }

@@ -166,7 +166,7 @@ health_of() {
 @test "C7: disabling trustStore removes the CA, and keeps unmanaged CAs" {
   on etcd1 sh -c 'cat >/usr/local/share/ca-certificates/own.crt && update-ca-certificates' <"$CFSSL/ca.pem"
   pki "from: $MKCERT"
-  run -0 runbook 05-pki --json
+  run -0 runbook 05-pki --yes --json
   [[ ${lines[-1]} == *'"exit":0,"changed":4,'* ]]
   run ! health_of etcd1 etcd2
   on etcd1 test -e /etc/ssl/certs/own.pem

@@ -108,7 +108,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   [[ $output == *'- export ETCDCTL_API=2'* || $output == *'-export ETCDCTL_API=2'* ]]
   [[ $output == *'--adopt'* ]]
   [ "$(on etcd2 cat /etc/profile.d/etcd.sh)" = 'export ETCDCTL_API=2' ]
-  runbook 01-install --adopt
+  runbook 01-install --adopt --yes
   [ "$(on etcd2 cat /etc/profile.d/etcd.sh.before)" = 'export ETCDCTL_API=2' ]
   on etcd2 grep -q 'Managed by etcd-runbooks' /etc/profile.d/etcd.sh
 }
@@ -165,7 +165,7 @@ END
     [[ $output == *'snapshot save'*'systemctl disable --now'*'all.ts'*'--adopt'*'--snapshot old-etcd.db --foreign'* ]]
   done
   follow ssh
-  runbook 02-unit --adopt
+  runbook 02-unit --adopt --yes
   runbook 04-cluster
   each grep -q '^listen-client-urls: https:[^ ]*$' /etc/etcd/etcd.yaml
   run -2 runbook 09-restore --snapshot old-etcd.db --confirm-cluster "$LAB"

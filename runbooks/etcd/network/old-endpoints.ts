@@ -11,13 +11,15 @@ import { configuredVirtualIp } from './virtual-ip.ts'
 
 /** The endpoints that end, because the inventory has another port or virtual IP. */
 async function oldEndpoints(
-  { cluster: { haproxy, virtualAddress }, loadBalancers }: Run,
+  { cluster: { haproxy, virtualAddress }, loadBalancers, losses }: Run,
   withRemoval = false,
 ) {
   const endpoints = await onAll(reachable(loadBalancers), async host => {
     const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
     const movesVirtualIp = virtualIp && (virtualAddress ? virtualIp !== virtualAddress.address : withRemoval)
     if (!port || (port === haproxy.port && !movesVirtualIp)) return []
+    // The server certificates lose an old virtual IP first, and that step has asked.
+    if (port === haproxy.port && losses.has(virtualIp!)) return []
     return `${bracket(virtualIp ?? host.address)}:${port}`
   })
   return listed([...new Set(endpoints.flat())])

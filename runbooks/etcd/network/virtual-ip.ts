@@ -8,10 +8,14 @@ import { inspect, serving } from '../cluster/state.ts'
 import { keepalivedConfig, keepalivedUnit } from '../inventory/paths.ts'
 
 /** The virtual IP in the host's keepalived.conf. Undefined unless that file is managed. */
-export const configuredVirtualIp = async (host: Host): Promise<string | undefined> => {
-  const text = await host.text(keepalivedConfig)
-  return text?.includes(MANAGED) ? /^ *([0-9a-f.:]+)\/\d+ dev /m.exec(text)?.[1] : undefined
-}
+export const configuredVirtualIp = async (host: Host): Promise<string | undefined> =>
+  managedVirtualIp(await host.text(keepalivedConfig))
+
+/** The same for the text of the file. An instance above etcd's instance was added by hand. */
+export const managedVirtualIp = (text = ''): string | undefined =>
+  text.includes(MANAGED)
+    ? /^ *([0-9a-f.:]+)\/\d+ dev /m.exec(text.split('vrrp_instance etcd {').at(-1)!)?.[1]
+    : undefined
 
 /** Whether keepalived runs, managed or not. */
 export const runsKeepalived = async (host: Host): Promise<boolean> =>

@@ -1,7 +1,7 @@
 import { refused } from '../../../lib/errors/problem.ts'
 import { type Attributes, difference, unmanagedFile } from '../../../lib/resources/files.ts'
 import { readAccount } from '../../../lib/resources/users.ts'
-import type { Resource } from '../../../lib/steps/ensure.ts'
+import { type Resource, withLosses } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
@@ -13,6 +13,7 @@ import { type CertificateSpec, inspectCertificate, isIssuedBefore, pemOf } from 
 import { keptNames } from './host-names.ts'
 import { type KeyPair, openKey, revealKey } from './keys.ts'
 import { localRecord, parseRecord, recordUnconfirmed } from './local-record.ts'
+import { lostAdminName, lostNames } from './losses.ts'
 import { ADMIN_USER, clientSpec, HAPROXY_USER, peerSpec, serverSpec, type Use } from './profiles.ts'
 import { type Pair, pairFor } from './provided.ts'
 import { revocationList, revokedOnAnyMember } from './revocation.ts'
@@ -48,13 +49,20 @@ export const hostCertificates = async (host: Host, renewBefore?: Date): Promise<
   const server = source('server', serverSpec(cluster, host, kept.server))
   const peer = source('peer', peerSpec(cluster, host, kept.peer))
   const admin = source('admin', clientSpec(cluster, ADMIN_USER))
+  const serverPair = keyPair(pair('server').directory, server, { owner: ETCD_USER })
+  const adminPair = keyPair(pair('client').directory, admin, {
+    group: adminGroup,
+    mode: adminGroup ? '0640' : '0600',
+  })
   return [
-    keyPair(pair('server').directory, server, { owner: ETCD_USER }),
+    withLosses(serverPair, async () => [
+      lostNames(host, await host.text(pair('server').certificate), kept.server),
+    ]),
     keyPair(pair('peer').directory, peer, { owner: ETCD_USER }),
     revocationList,
     systemTrust,
     ...(adminGroup ? [systemGroup(adminGroup)] : []),
-    keyPair(pair('client').directory, admin, { group: adminGroup, mode: adminGroup ? '0640' : '0600' }),
+    withLosses(adminPair, async () => [lostAdminName(host, await host.text(pair('client').certificate))]),
   ]
 }
 

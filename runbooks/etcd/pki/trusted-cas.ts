@@ -1,8 +1,9 @@
 import { type Advice, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { file } from '../../../lib/resources/files.ts'
-import type { Resource } from '../../../lib/steps/ensure.ts'
+import { type Resource, withLosses } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
+import type { Loss } from '../../../lib/steps/losses.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
@@ -11,6 +12,7 @@ import * as paths from '../inventory/paths.ts'
 import { type CaKind, caPaths, hasProvidedCertificates, isManagedCa, trustBundle } from './ca.ts'
 import { hasNextCa } from './ca-lifecycle.ts'
 import { inspectCertificate, pemOf, readableCertificates, splitPem } from './certificate.ts'
+import { lostCas } from './losses.ts'
 import { readProvidedCertificates } from './provided.ts'
 
 /** The CAs that hosts should trust, as PEM. Reads no private key. */
@@ -59,7 +61,9 @@ export const trustedCas = async (host: Host, { keepOld }: { keepOld: boolean }):
     // A different order alone must not cause a restart.
     const isCurrent = !missing.length && (keepOld || !old.length)
     const cas = new Set(isCurrent ? found : [...wanted, ...(keepOld ? old : [])])
-    return file(path, [...cas].join(''), { marker: 'BEGIN CERTIFICATE', restartsIfChanged: true })
+    // Also with `keepOld`: the server certificates from the new CA follow before the old CA is removed.
+    const lossesOf = () => (path === paths.clientCaFile ? [lostCas(old, wanted)] : [])
+    return file(path, [...cas].join(''), { marker: 'BEGIN CERTIFICATE', restartsIfChanged: true, lossesOf })
   }),
 ]
 
@@ -123,7 +127,15 @@ export const signingCaNotLoaded = async (host: Host, next?: Advice): Promise<Pro
 
 /** The client CA is in the system trust store if `pki.trustStore` is set, and is removed from it otherwise. */
 export const systemTrust: Resource = host =>
-  trustStoreWith(host, host.cluster.pki.trustStore ? splitPem(wantedCas(host.cluster, 'client')) : [])
+  host.cluster.pki.trustStore
+    ? trustStoreWith(host, splitPem(wantedCas(host.cluster, 'client')))
+    : withLosses(noSystemTrust, () => [LOST_SYSTEM_TRUST])(host)
+
+const LOST_SYSTEM_TRUST: Loss = {
+  effect: 'programs will no longer find',
+  items: ['the client CA in the system trust store'],
+  instead: 'if a program has no CA file of its own, set pki.trustStore: true',
+}
 
 /** The system trust store without the cluster's CAs. */
 export const noSystemTrust: Resource = host => trustStoreWith(host, [])

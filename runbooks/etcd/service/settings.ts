@@ -1,9 +1,13 @@
 import { file } from '../../../lib/resources/files.ts'
 import { serviceFile } from '../../../lib/resources/namespaces.ts'
+import { validUrls } from '../../../lib/steps/answers.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
+import type { Loss } from '../../../lib/steps/losses.ts'
 import { bootstrapToken } from '../cluster/bootstrap-token.ts'
+import { hostIn } from '../cluster/member-list.ts'
 import type { Member } from '../cluster/state.ts'
 import type { TlsPhase } from '../config/etcd-yaml.ts'
+import { type Settings, wantedSettings } from '../config/etcd-yaml.ts'
 import { STYLES } from '../config/styles.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
@@ -23,12 +27,14 @@ export const settingsFiles = (
   // Member IDs are derived from the token, so a member that starts late needs the same token.
   const etcd = { ...cluster.etcd, token: bootstrapToken(cluster) ?? cluster.etcd.token }
   const input = { cluster: { ...cluster, etcd }, member, phase, joining }
+  const lossesOf = () => (member.status ? lostEndpoints(member.settings ?? {}, wantedSettings(input)) : [])
   return [
     // etcd refuses all clients if its settings name a missing list.
     ...(phase === 'plain' ? [] : [revocationList]),
     path === unitFile
       ? serviceFile(path, kernel => render(input, kernel), {
           restartsIfChanged: effective,
+          lossesOf,
           mayOverrideVendorUnit: isPackagedOrAdopting(cluster),
         })
       : file(path, render(input), {
@@ -36,7 +42,30 @@ export const settingsFiles = (
           mode: '0640',
           ...(path === environmentFile && { fromPackage: 'etcd-server' }),
           restartsIfChanged: effective,
+          lossesOf,
         }),
+  ]
+}
+
+/** A new client port and the end of plain http have their own questions, in all.ts and 06-tls. */
+function lostEndpoints(before: Settings, after: Settings): Loss[] {
+  const urls = (list: unknown) => validUrls(String(list).split(','))
+  const addresses = (settings: Settings) =>
+    ['advertise-client-urls', 'initial-advertise-peer-urls'].flatMap(key => urls(settings[key])).map(hostIn)
+  const metrics = (settings: Settings) => urls(settings['listen-metrics-urls'])
+  const lost = (read: typeof metrics) => read(before).filter(one => !read(after).includes(one))
+  return [
+    {
+      effect: 'etcd will no longer serve at',
+      items: lost(addresses),
+      instead: 'if clients use that address, give them the new address first',
+    },
+    {
+      effect: 'etcd will no longer serve metrics at',
+      items: lost(metrics),
+      instead:
+        'if your monitoring uses that URL, check monitoring.from and etcd.metricsPort in the inventory',
+    },
   ]
 }
 

@@ -1,4 +1,4 @@
-import { refused } from '../../../lib/errors/problem.ts'
+import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
@@ -6,19 +6,56 @@ import { hostsOf } from '../../../lib/steps/spec.ts'
 import { adminUsers, isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { etcdctlOn } from '../../etcd/install/etcdctl-wrapper.ts'
+import { pair } from '../../etcd/inventory/paths.ts'
 import { requireDistinctPeerCertificates } from '../../etcd/pki/allowed-peer-names.ts'
-import { inspectCertificate } from '../../etcd/pki/certificate.ts'
+import { inspectCertificate, sanValue } from '../../etcd/pki/certificate.ts'
 import { uncoveredSourceAddress } from '../../etcd/pki/host-names.ts'
+import { shownName } from '../../etcd/pki/losses.ts'
 import { prepareCertificates } from '../../etcd/pki/prepare.ts'
+import { peerSpec } from '../../etcd/pki/profiles.ts'
 import { pairFor } from '../../etcd/pki/provided.ts'
 import { signingCaNotLoaded } from '../../etcd/pki/trusted-cas.ts'
 /** Also checks the hosts outside --limit, because they must accept the new certificates. */
 export async function trustProblems({ cluster, hosts }: Run) {
-  const problemOf = (host: Host) =>
+  const problemOf = async (host: Host) =>
     hosts.includes(host)
-      ? uncoveredSourceAddress(host)
+      ? (await Promise.all([uncoveredSourceAddress(host), lostPeerName(host)])).find(Boolean)
       : signingCaNotLoaded(host, 'run this again without --limit')
   return onAll(hostsOf(cluster), problemOf)
+}
+
+/** etcd loads a new peer certificate immediately, but reads the names that it allows only at startup. */
+async function lostPeerName(host: Host) {
+  if (host.unreachable || host.role !== 'member') return
+  const { cluster } = host
+  const [state, pem = ''] = await Promise.all([inspect(cluster), host.text(pair('peer').certificate)])
+  const installed = inspectCertificate(pem)
+  // Peers already refuse such a certificate, and the member could not restart with it.
+  if (!installed || installed.notAfter < new Date()) return
+  const file = pairFor(cluster, 'peer', host)?.file
+  const wanted = file ? inspectCertificate(file.certificates.join(''))! : peerSpec(cluster, host, [])
+  const peers = serving(state).filter(({ name }) => name !== host.name)
+  for (const { settings = {} } of peers) {
+    const { 'peer-cert-allowed-cn': commonNames, 'peer-cert-allowed-hostname': hostnames } = settings
+    const allowedName = ({ commonName, sans }: typeof wanted) =>
+      commonNames?.split(',').find(name => name === commonName) ??
+      hostnames
+        ?.split(',')
+        .find(name => sans.map(sanValue).some(san => [name, name.replace(/^[^.]+/, '*')].includes(san)))
+    const name = allowedName(installed)
+    if (!name || allowedName(wanted)) continue
+    return refused(`The new peer certificate of ${host.name} would lack the name “${shownName(name)}”`, {
+      because: 'the running members accept only peers with that name, so each new peer connection would fail',
+      state: 'no certificate was changed',
+      next: [
+        'keep that name, with certificates in pki.from.',
+        'Or set pki.guardPeers: false, and remove any allowed-cn or allowed-hostname for peers from etcd.config. Then run:',
+        runbookCommand('04-cluster'),
+        'A client can now impersonate a member. So remove guardPeers immediately, and run:',
+        runbookCommand('all'),
+      ],
+    })
+  }
 }
 
 /** Refuses a new admin certificate from `pki.from` that would lock out the operator. */

@@ -9,11 +9,12 @@ import {
   stopIf,
 } from '../../../lib/errors/problem.ts'
 import { interfaceWith } from '../../../lib/resources/network.ts'
+import type { Drift } from '../../../lib/steps/ensure.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
-import { names } from '../../../lib/util/text.ts'
+import { listedFew, names } from '../../../lib/util/text.ts'
 import { type ClusterState, inspect, type Member, serving } from '../../etcd/cluster/state.ts'
 import { refusal } from '../../etcd/health/preflight/findings.ts'
 import { oldPackages } from '../../etcd/health/preflight/packages.ts'
@@ -43,6 +44,19 @@ export async function wouldInstallHaproxy({ name, cluster, loadBalancers }: Run)
       `remove ${names(added)} from loadBalancers, and run the same command again. Afterwards, undo that edit and run:`,
       runbookCommand('all'),
     ],
+  })
+}
+
+/** The --yes of an upgrade, a rotation or a change of members does not agree to the end of another service. */
+export function wouldEndOtherServices({ name, loadBalancers }: Run, driftOf: (host: Host) => Promise<Drift>) {
+  return reachable(loadBalancers).map(async host => {
+    const { changes } = await driftOf(host)
+    const [loss] = changes.flatMap(change => (!change.refusalWithoutAdopt && change.losses) || [])
+    if (!loss) return
+    return refused(`${name} would also remove ${listedFew(loss.items)} from ${host.name}`, {
+      because: 'that is in a managed file, but not in its template',
+      next: [`${loss.instead}.`, 'Otherwise remove it first:', runbookCommand('07-haproxy')],
+    })
   })
 }
 

@@ -11,6 +11,7 @@ import { noAutomaticRestart } from '../../etcd/config/needrestart.ts'
 import { template } from '../../etcd/config/template.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { keepalivedValues } from '../../etcd/network/keepalived-config.ts'
+import { keepalivedLosses, otherVirtualIps } from '../../etcd/network/other-services.ts'
 import {
   configuredVirtualIp,
   runsKeepalived,
@@ -19,18 +20,23 @@ import {
 } from '../../etcd/network/virtual-ip.ts'
 import { readFails, retryDuringStartup, servesNoClients } from './checks.ts'
 
-/** Installs keepalived, which keeps the virtual IP on one healthy load balancer. */
-export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
-  const { cluster, check, ensure, rolling } = run
-  const settings = async (host: Host) => [
+/** keepalived's files. */
+export async function keepalivedSettings(host: Host) {
+  return [
     file(paths.keepalivedDropIn, template('keepalived.service.d/etcd-runbooks.conf')),
     noAutomaticRestart('keepalived'),
     file('/etc/keepalived/keepalived.conf', template('keepalived.conf', await keepalivedValues(host)), {
       restartsIfChanged: true,
       checkedBy: 'keepalived_accepts',
       fromPackage: 'keepalived',
+      lossesOf: keepalivedLosses,
     }),
   ]
+}
+
+/** Installs keepalived, which keeps the virtual IP on one healthy load balancer. */
+export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
+  const { cluster, check, ensure, rolling } = run
   const service: Service = {
     verb: 'Reload keepalived on',
     unit: 'keepalived.service',
@@ -51,7 +57,7 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
   )
   await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')])
   // Before the start, because the example configuration of RHEL's package would claim other addresses.
-  await rolling('Configure keepalived', hosts, settings, service)
+  await rolling('Configure keepalived', hosts, keepalivedSettings, service)
   await ensure('Start keepalived', hosts, () => [
     running('keepalived.service', sh`systemctl enable --now keepalived.service --no-block`),
   ])
@@ -62,13 +68,18 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
 }
 
 /** An unmanaged keepalived stays. keepalived.conf is removed last, so a killed run resumes. */
-export async function removeKeepalived({ agree, change }: Run, hosts: Host[]) {
+export async function removeKeepalived({ agree, change, losses }: Run, hosts: Host[]) {
   const managed = await hostsWhere(hosts, configuredVirtualIp)
   if (!managed.length) return
-  const virtualIps = listed([...new Set(await onAll(managed, configuredVirtualIp))].map(String))
-  await agree(
-    `Clients at ${virtualIps} will get no answer. The inventory has no virtualAddress. Remove the virtual IP?`,
-  )
+  const addresses = await onAll(managed, async host => [
+    (await configuredVirtualIp(host))!,
+    ...otherVirtualIps(await host.text(paths.keepalivedConfig)),
+  ])
+  const virtualIps = listed([...new Set(addresses.flat())].filter(address => !losses.has(address)))
+  if (virtualIps)
+    await agree(
+      `Clients at ${virtualIps} will get no answer. The inventory has no virtualAddress. Remove the virtual IP?`,
+    )
   const remove = async (host: Host, path: string) =>
     (await isManaged(host, path)) ? sh`remove_file ${path}` : []
   await change(

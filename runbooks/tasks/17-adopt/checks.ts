@@ -26,6 +26,7 @@ import { reportDiagnosis } from '../../etcd/health/members.ts'
 import { ETCD_USER, UNIT, unitFile } from '../../etcd/inventory/paths.ts'
 import { checkVersion } from '../../etcd/inventory/releases.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
+import { lostNames } from '../../etcd/pki/losses.ts'
 import { leaderLast } from '../../etcd/service/restart.ts'
 import { newNetwork } from './network.ts'
 import { isOn } from './settings.ts'
@@ -247,4 +248,10 @@ export async function confirmAdoption(run: Run, resourcesOf: ResourcesOf) {
   await check('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
   await showDrift(run, remaining, resourcesOf)
   await agree(`Each member restarts once. Adopt ${names(remaining)}, one at a time?`)
+}
+
+/** The files in pki.from may no longer be the copies that --from made. */
+export async function namesLostInAdoption(member: Member) {
+  const path = member.unmanaged?.settings['cert-file']
+  return isPath(path) ? [lostNames(member, await member.text(path))] : []
 }

@@ -1,12 +1,13 @@
 import { type Problems, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { file, noFile } from '../../../../lib/resources/files.ts'
-import type { Resource } from '../../../../lib/steps/ensure.ts'
+import { type Resource, withLosses } from '../../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { names } from '../../../../lib/util/text.ts'
 import { template } from '../../config/template.ts'
 import { firewallProgram, firewallRules } from '../../inventory/paths.ts'
 import { portsInUse } from './in-use.ts'
+import { firewallLosses } from './losses.ts'
 import { PRINT_SSH, sshPorts } from './open-ports.ts'
 import { ruleValues } from './rules.ts'
 
@@ -20,12 +21,18 @@ const loadedRules: Resource = async host => {
 /** The loaded rules of this tool, and no rules of the other tool. */
 export const firewallSettings = async (host: Host, tool: 'nftables' | 'ufw'): Promise<Resource[]> => {
   const ssh = sshPorts(host.cluster, await host.output(PRINT_SSH), host.ssh.port)
-  const values = ruleValues(ssh, await portsInUse(host))
-  return [
-    file(firewallRules[tool], template(tool === 'ufw' ? 'firewall.ufw' : 'firewall.nft', values), {
+  const ports = await portsInUse(host)
+  const values = ruleValues(ssh, ports)
+  const rules = file(
+    firewallRules[tool],
+    template(tool === 'ufw' ? 'firewall.ufw' : 'firewall.nft', values),
+    {
       restartsIfChanged: true,
       shown: true,
-    }),
+    },
+  )
+  return [
+    withLosses(rules, () => firewallLosses(host, [...ssh, ...ports])),
     noFile(firewallRules[tool === 'ufw' ? 'nftables' : 'ufw'], { restarts: true }),
     loadedRules,
   ]

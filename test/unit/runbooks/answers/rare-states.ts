@@ -22,6 +22,7 @@ import { wrongDnsRecords } from '../../../../runbooks/etcd/service/dns-srv.ts'
 import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
 import { incompatibleSetting, passwordsAtRisk, v2Keys } from '../../../../runbooks/tasks/10-upgrade/checks.ts'
 import { detectClients } from '../../../../runbooks/tasks/13-client-access/lockout.ts'
+import { namesLostInAdoption } from '../../../../runbooks/tasks/17-adopt/checks.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
 import { pick } from './samples.ts'
 
@@ -76,6 +77,9 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   }),
   detectClients(member),
   installedRules(member),
+  namesLostInAdoption(
+    like(member, { unmanaged: { settings: { 'cert-file': '/etc/etcd/ssl/server/tls.crt' } } }),
+  ),
   allProblems(etcdService(run).unavailable!(run.members[2]!)),
   copyServiceResources(member, member.cluster.backup.elsewhere!)[0]!(member),
   backendsDown(balancer!),

@@ -288,6 +288,7 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
   },
   '16-move without an old cluster': moving({ 'endpoint status': '' }),
   '16-move with other data': moving({ 'etcd2 file /var/lib/etcd/etcd2.etcd/member': FILE }),
+  'all.ts without the virtual IP': on(all, '', { edit: { virtualAddress: undefined } }),
   '17-adopt --from': discovering(KUBESPRAY),
   '17-adopt --from with packages and names': discovering(n => ({
     ...withVariables(DEBIAN, { ADVERTISE_CLIENT_URLS: 'http://etcd.example:2379', WAL_DIR: '/srv/wal' })(n),
