@@ -25,7 +25,13 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { removeEntry } from './etcd/service/remove-entry.ts'
 import { disableMember, stopMember } from './etcd/service/replace-data.ts'
 import { confirmSetAside, setAside } from './etcd/service/set-aside.ts'
-import { cannotMove, requireMoveSettings, requireUrl, unusableOldCluster } from './tasks/16-move/checks.ts'
+import {
+  cannotMove,
+  closedClientPort,
+  requireMoveSettings,
+  requireUrl,
+  unusableOldCluster,
+} from './tasks/16-move/checks.ts'
 
 // Adds the inventory's members to a cluster that another tool runs. The old members stay until 11-members removes them.
 export default runbook(
@@ -77,6 +83,7 @@ export default runbook(
     const { cluster, members, options, check, ensure, include, report } = run
     if (options.own.has('back')) return moveBack(run)
 
+    await check('Check that the old cluster is reachable', members.map(closedClientPort))
     const joining = await confirmJoins(run)
     await include(preflight)
     await include(install)

@@ -133,3 +133,28 @@ peer_port_is_on_loopback() { [ "$(on etcd1 ss -Hltn sport 2380 | awk '{ print $4
   run -0 runbook 17-adopt --yes --allow-downtime --wait 2m
   serves
 }
+
+@test "an etcd that was started with nohup is adopted by the printed steps, and 16-move changes nothing" {
+  local unit=/etc/systemd/system/etcd.service
+  found nohup_etcd 1
+  plan_move 'max-txn-ops: 256'
+  for flag in --dry-run --yes; do
+    run -5 runbook 16-move --from "$OLD" $flag
+    [[ $output == *'the connection was refused'*'only on loopback'* ]]
+  done
+  on etcd2 test ! -e /opt/etcd
+  rm "$INVENTORY"
+
+  run -5 runbook 17-adopt --from "$FIRST"
+  printed '(\[[A-Z]|[A-Za-z]+=)' | write etcd1 $unit
+  follow ssh
+  serves
+
+  refuses 'only on loopback'
+  printed Environment= | on etcd1 sed -i '/^.Service/r /dev/stdin' $unit
+  follow ssh
+  adopt
+  peer_port_is_on_loopback
+  on etcd1 test -d /var/lib/etcd/default.etcd/member/snap
+  run -0 runbook status
+}

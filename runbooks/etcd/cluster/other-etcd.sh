@@ -35,7 +35,11 @@ find_etcd_data() ( # DATA_BASE: prints the directories, their members and versio
 )
 
 describe_process() { # UNIT: fails unless the unit's main process is etcd
-  proc=/proc/$(systemctl show -p MainPID --value "$1")
+  describe_pid "$(systemctl show -p MainPID --value "$1")"
+}
+
+describe_pid() { # PID: fails unless the process is etcd
+  proc=/proc/$1
   grep -qx etcd "$proc/comm" || return
   printf 'user %s\nbinary %s\ncwd %s\n' "$(stat -c %U "$proc")" "$(readlink "$proc/exe")" "$(readlink "$proc/cwd")"
   tr '\0' '\n' <"$proc/cmdline" | sed 's/^/argument /'

@@ -66,7 +66,7 @@ const adviceIfInUse = async (members: Member[]): Promise<Advice> => {
   const hosts = await hostsWhere(members, isInUse)
   return (
     hosts.length > 0 &&
-    `Another tool runs an etcd on ${names(hosts)}, so leave the data there. To move its keys to other machines, see docs/coming-from.md`
+    `An etcd outside of ${UNIT} may use the data on ${names(hosts)}, so leave the data there. To adopt or move that etcd, see docs/coming-from.md`
   )
 }
 
@@ -308,6 +308,7 @@ export const otherEtcdProcess = async (host: Host): Promise<Problem[]> =>
         next: [
           'use another machine for this member, or run etcdctl snapshot save before you remove that etcd. To see its unit:',
           onHost(host, `systemctl status ${pid}`),
+          'To adopt or move that etcd, see docs/coming-from.md',
         ],
       }),
     )

@@ -5,7 +5,13 @@ import { sh } from '../../../lib/steps/script.ts'
 import { bytes, linesOf, names } from '../../../lib/util/text.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { type ListedMember, readEndpointStatus } from '../../etcd/cluster/etcdctl-json.ts'
-import { hasNewPeerAddress, hostIn, listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import {
+  hasNewPeerAddress,
+  hostIn,
+  listEntry,
+  probeTarget,
+  unlistedMembers,
+} from '../../etcd/cluster/member-list.ts'
 import { wrongAnswerIn } from '../../etcd/cluster/member-status.ts'
 import { inventoryQuota, overQuota, quotaValue } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, etcdctlAt } from '../../etcd/cluster/state.ts'
@@ -38,6 +44,24 @@ export const requireMoveSettings = (cluster: ClusterSpec): void => {
     throw usage('the new members would reject the old members', {
       next: 'until the old members have left, set pki.guardPeers: false and firewall: off',
     })
+}
+
+const isLocal = (url: string) => /^(localhost$|127\.|0\.0\.0\.0$|::1?$)/.test(hostIn(url))
+
+/** This check needs no etcdctl, so it works before the new machines are prepared. */
+export const closedClientPort = async ({ name, cluster, output }: Host): Promise<Problem | undefined> => {
+  const url = cluster.oldClusterUrl!
+  const answer = (await output(sh`probe_ports ${probeTarget(url)}`)) ?? ''
+  if (!isLocal(url) && !/ (refused|filtered)$/.test(answer)) return
+  const failure = answer.endsWith('refused') ? 'the connection was refused' : 'there was no answer'
+  return refused(`${name} cannot connect to the old cluster at ${url}`, {
+    because: isLocal(url) ? `that address leads to ${name} itself` : failure,
+    next: [
+      'check the URL and the firewalls. To see where etcd listens, run on the old machine:',
+      { command: 'ss -ltnp' },
+      "If it listens only on loopback, restart it with its machine's address in --listen-client-urls, --advertise-client-urls and --listen-peer-urls.",
+    ],
+  })
 }
 
 const asker = ({ members }: ClusterState) => reachable(members)[0]!
@@ -106,7 +130,7 @@ const unusableUrl = (
   { id, name, peerUrls, clientUrls }: ListedMember,
 ) => {
   const urls = [...peerUrls, ...clientUrls]
-  const local = urls.find(url => /^(localhost$|127\.|0\.0\.0\.0$|::1?$)/.test(hostIn(url)))
+  const local = urls.find(isLocal)
   const scheme = new URL(oldClusterUrl).protocol
   if (local)
     return refused(`The old member ${name} advertises ${local}, which other machines cannot reach`, {
@@ -170,7 +194,7 @@ const smallerQuota = async (cluster: ClusterState) => {
     return refused(`Cannot read the quota from ${urls[unread]}/metrics`, {
       output: answers[unread],
       state,
-      next: `check that ${cluster.members[0]!.name} has curl, then run the same command again`,
+      next: 'fix the cause, then run the same command again',
     })
   const [wanted, old] = [inventoryQuota(cluster), Math.max(...quotas.map(quotaLimit))]
   if (wanted >= old) return

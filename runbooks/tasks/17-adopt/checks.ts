@@ -1,12 +1,11 @@
 import {
-  type Advice,
+  type Details,
   type Problem,
   type Problems,
   refused,
   runbookCommand,
 } from '../../../lib/errors/problem.ts'
-import { MANAGED } from '../../../lib/resources/files.ts'
-import { onHost } from '../../../lib/ssh/arguments.ts'
+import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import { isPath } from '../../../lib/steps/answers.ts'
 import { type ResourcesOf, showDrift } from '../../../lib/steps/ensure.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -15,7 +14,6 @@ import { commandLine } from '../../../lib/util/quote.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
 import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
-import { KUBERNETES_ETCD_PATHS, otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import { type ClusterState, inspect, type Member } from '../../etcd/cluster/state.ts'
 import { clientPairPaths, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
@@ -23,12 +21,13 @@ import { isMixed } from '../../etcd/cluster/versions.ts'
 import { hasTls } from '../../etcd/config/etcd-yaml.ts'
 import { unitLines } from '../../etcd/config/formats.ts'
 import { reportDiagnosis } from '../../etcd/health/members.ts'
-import { ETCD_USER, UNIT, unitFile } from '../../etcd/inventory/paths.ts'
+import { ETCD_USER } from '../../etcd/inventory/paths.ts'
 import { checkVersion } from '../../etcd/inventory/releases.ts'
-import { inspectCertificate } from '../../etcd/pki/certificate.ts'
+import { day, inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { lostNames } from '../../etcd/pki/losses.ts'
 import { leaderLast } from '../../etcd/service/restart.ts'
 import { newNetwork } from './network.ts'
+import { nothingToAdopt } from './outside-unit.ts'
 import { isOn } from './settings.ts'
 
 /** The member is managed, and no interrupted adoption has left its marker file. */
@@ -41,23 +40,6 @@ export const tlsUsage = ({ settings }: UnmanagedProcess): 'plain' | 'partial' | 
   const peers = settings['listen-peer-urls']?.includes('https:')
   if (!clients && !peers) return 'plain'
   return clients && peers && hasTls(settings, '') && hasTls(settings, 'peer-') ? 'tls' : 'partial'
-}
-
-const MOVE = 'move the cluster to other machines with 16-move (docs/coming-from.md)'
-/** snapd writes the units of a snap. */
-const PLAIN_UNIT = /^(?!snap\.)\w[\w@.-]*\.service$/
-
-const howToRename = async (member: Member, unit: string): Promise<Advice> => {
-  const caution = 'That restarts etcd. Wait until it is healthy before you change the next member'
-  if (!(await member.output(sh`is_easy_to_rename ${unit}`)))
-    return `rename the unit to ${UNIT}, also in the units that depend on it. ${caution}.`
-  return [
-    `rename the unit. ${caution}:`,
-    onHost(
-      member,
-      `systemctl cat ${unit} >${unitFile} && systemctl disable --now ${unit} && systemctl enable --now ${UNIT}`,
-    ),
-  ]
 }
 
 /** The lines of the file that defines etcd.service, without its drop-ins. */
@@ -75,36 +57,6 @@ const userWouldLoseAccess = async (member: Member, { user }: UnmanagedProcess) =
   return refused(`${member.name} runs etcd as ${user}`, {
     because: 'the unit file does not name that account, so a rollback could not return the data to it',
     next: `run it as ${ETCD_USER} or root`,
-  })
-}
-
-/** Explains why etcd.service has no unmanaged process. */
-export const nothingToAdopt = async (member: Member): Promise<Problem> => {
-  const { name } = member
-  if (member.hasManagedUnit)
-    return refused(`${name} is already managed by these runbooks`, {
-      because: `${unitFile} has the line “${MANAGED}”`,
-      next: 'use the inventory that it was set up with. If you copied that unit by hand, delete that line, and run the same command again',
-    })
-  const [other] = await otherProcesses(member)
-  let tool: string | undefined
-  for (const [path, distribution] of Object.entries(KUBERNETES_ETCD_PATHS))
-    if (await member.file(path)) tool = distribution
-  const message = `${UNIT} runs no etcd on ${name}`
-  if (!tool && other && PLAIN_UNIT.test(other.unit) && (await member.unit(other.unit)).MainPID === other.pid)
-    return refused(message, {
-      because: `etcd runs in ${other.unit}, and only ${UNIT} can be adopted`,
-      next: [await howToRename(member, other.unit), `Or ${MOVE}`],
-    })
-  const owner = tool ?? (other && `etcd runs as ${other.what}`)
-  if (!owner)
-    return refused(message, {
-      because: 'the settings can only be read from a running process',
-      next: ['if it is only stopped, start it:', onHost(member, `systemctl start ${UNIT}`)],
-    })
-  return refused(message, {
-    because: `${owner}; the tool that manages it would keep restarting and upgrading it`,
-    next: `keep using that tool, or ${MOVE}. If that is not possible, restore a snapshot there (docs/restore.md)`,
   })
 }
 
@@ -137,11 +89,31 @@ export const notAdoptable = (member: Member): Problems => {
   ]
 }
 
+/** etcd reads its certificate files for each new connection. After a restart, it cannot connect to peers with invalid files. */
+const REPLACE_FILES = 'Replace the files on all members. Do not restart a member: it may not rejoin'
+const RENEW = `check the clocks. If they are right, renew the certificates with the same CA. ${REPLACE_FILES}`
+
 /** With TLS 1.3, etcd rejects a certificate after the handshake. etcdctl then often reports only a timeout. */
-const lacksClientAuth = async ({ unmanaged, text }: Member): Promise<string | undefined> => {
-  const [path] = clientPairPaths(unmanaged!)
-  const purposes = path && inspectCertificate((await text(path)) ?? '')?.purposes
-  if (String(purposes) === 'serverAuth') return `${path} lacks clientAuth in its extended key usage`
+const tlsFault = async (member: Member, errors: string): Promise<Details | undefined> => {
+  const [path] = clientPairPaths(member.unmanaged!)
+  const certificate = path ? inspectCertificate((await member.text(path)) ?? '') : undefined
+  if (String(certificate?.purposes) === 'serverAuth')
+    return {
+      because: `${path} lacks clientAuth in its extended key usage`,
+      next: `reissue the server and peer certificates with the usages serverAuth and clientAuth. ${REPLACE_FILES}`,
+    }
+  if (certificate && certificate.notAfter < new Date())
+    return { because: `${path} expired on ${day(certificate.notAfter)}`, next: RENEW }
+
+  const because = /(tls|x509): [^"\\\n]+/.exec(errors)?.[0]
+  if (!because) return
+  if (because.includes('expired')) return { because, next: RENEW }
+  return {
+    because,
+    next: /valid for|IP SANs/.test(because)
+      ? 'name the member as its certificate does, in --from and in the inventory. Or reissue the certificate with that address'
+      : ['etcd logs why it rejects a connection:', showLog(member, 'etcd')],
+  }
 }
 
 /** `endpoint status` prints an error of TLS. It needs no login in older versions, but only root may list the roles. */
@@ -175,16 +147,10 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
       because: member.wrongAnswer,
       next: 'install a release of etcd with the tool that set it up',
     })
-  const tlsError = (await lacksClientAuth(member)) ?? /(tls|x509): [^"\\\n]+/.exec(errors)?.[0]
-  if (tlsError)
-    return refused(`Cannot connect to ${name} with its own certificate`, {
-      because: tlsError,
-      next: /valid for|IP SANs/.test(tlsError)
-        ? 'name the member as its certificate does, in --from and in the inventory. Or reissue the certificate with that address'
-        : 'reissue its server and peer certificates with the usages serverAuth and clientAuth, and restart one member at a time',
-    })
+  const fault = await tlsFault(member, errors)
+  if (fault) return refused(`Cannot connect to ${name} with its own certificate`, fault)
   return refused(`${name} is not serving`, {
-    because: linesOf(errors).at(-1) ?? 'it has no leader',
+    because: linesOf(errors).at(-1) ?? 'it reports no leader',
     next: 'repair it first: all members must be healthy',
   })
 }

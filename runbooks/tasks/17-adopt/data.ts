@@ -41,10 +41,16 @@ const baseOf = async (host: Member, data: string): Promise<string> => {
   return data !== '/' && isOfEtcd && !isShared && isSameDisk ? baseOf(host, parent) : data
 }
 
+/** The user etcd cannot enter the home of another user, and temporary files get deleted. */
+const HOME_OR_TMP = /^\/(root|home\/[^/]+|(var\/)?tmp)\//
+
 /** `etcd.dataBase` for these unmanaged members: the highest of their bases that is on the disk of each member's data. */
 export const commonDataBase = async (members: Member[]): Promise<string> => {
   const bases = (await onAll(members, member => baseOf(member, member.unmanaged!.data))).sort()
-  for (const base of bases) {
+  const better = bases.some(base => HOME_OR_TMP.test(base))
+    ? [members[0]!.cluster.etcd.dataBase, '/home/etcd']
+    : []
+  for (const base of [...better, ...bases]) {
     const fitting = await hostsWhere(members, member => canRename(member, member.unmanaged!.data, base))
     if (fitting.length === members.length) return base
   }

@@ -1,6 +1,8 @@
 import { isIP } from 'node:net'
 import { type Advice, type Problems, paste, refused } from '../../../lib/errors/problem.ts'
 import { addressesOf, listeners } from '../../../lib/resources/network.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
+import { isPath } from '../../../lib/steps/answers.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter, listed } from '../../../lib/util/text.ts'
@@ -9,7 +11,8 @@ import { hostIn } from '../../etcd/cluster/member-list.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
 import { type UnmanagedProcess, urlsIn } from '../../etcd/cluster/unmanaged-process.ts'
 import { DNS_TIMEOUT } from '../../etcd/health/preflight/network.ts'
-import { LOOPBACK_PEER } from '../../etcd/inventory/formats.ts'
+import { LOOPBACK_PEER, url } from '../../etcd/inventory/formats.ts'
+import { UNIT } from '../../etcd/inventory/paths.ts'
 
 // The addresses and ports of an adopted member. It never listens on a new network.
 
@@ -65,6 +68,21 @@ export const sshAlias = (address: string, login: string): Advice => [
   paste(`  HostName ${login}`),
 ]
 
+/** With etcd's default URLs and no configuration file, two variables are enough. */
+const howToListen = (member: Member, { settings, source }: UnmanagedProcess): Advice => {
+  const { address } = member
+  if (isPath(source) || !isIP(address) || settings['listen-client-urls'] || settings['advertise-client-urls'])
+    return `if that network may reach etcd, add a URL with that address to listen-client-urls and advertise-client-urls (${source}). Then restart the member`
+  const own = url('http', address, 2379)
+  return [
+    `with plain http, that network could read and write all keys. If you accept that, add these lines under [Service] in ${UNIT}:`,
+    paste(`Environment=ETCD_LISTEN_CLIENT_URLS=http://localhost:2379,${own}`),
+    paste(`Environment=ETCD_ADVERTISE_CLIENT_URLS=${own}`),
+    'Restart the member, then run the same command again:',
+    onHost(member, `systemctl daemon-reload && systemctl restart ${UNIT}`),
+  ]
+}
+
 const NO_NEW_NETWORK = 'an adoption never opens etcd to a new network'
 
 /** With this inventory, the member would listen for clients, peers or metrics on a new network. */
@@ -88,7 +106,7 @@ export const newNetwork = (member: Member): Problems => {
         ])
       : refused(`${name} serves clients only on loopback`, {
           because: `a managed member also listens on ${member.address}, and ${NO_NEW_NETWORK}`,
-          next: `if that network may reach etcd, add a URL with that address to listen-client-urls and advertise-client-urls (${unmanaged.source}). Then restart the member`,
+          next: howToListen(member, unmanaged),
         }),
     opens('peers', allowed.peerAddress, member.peerAddress, correct('peerAddress')),
     cluster.monitoring.from.length > 0 &&

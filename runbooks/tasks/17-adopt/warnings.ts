@@ -5,7 +5,7 @@ import { asWord } from '../../../lib/steps/answers.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { linesOf, listed, names } from '../../../lib/util/text.ts'
+import { listed, names } from '../../../lib/util/text.ts'
 import { hostIn } from '../../etcd/cluster/member-list.ts'
 import { otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
@@ -56,11 +56,15 @@ const STARTS_ETCD =
 /** In a drop-in, such a line could give root's marker files to the etcd user. */
 const SETS_PERMISSIONS = /^(Exec\w+=.*\b(chown|chgrp|chmod|setfacl)\b|StateDirectory)/
 
+/** NaN for any other line, and for `infinity`. Of `soft:hard`, Go programs use the hard limit. */
+const fileLimit = (line: string) => Number(/^LimitNOFILE=(?:\d+:)?(\d+)$/.exec(line)?.[1])
+
 /** The lines of the old unit that the managed unit lacks. A long value is left out, because it may be a secret. */
 const droppedDirectives = async (member: Member): Promise<string[]> => {
   const managed = unitLines(renderUnit(member.cluster, member))
   return (await oldUnitLines(member))
     .filter(line => !STARTS_ETCD.test(line) && !SETS_PERMISSIONS.test(line) && !managed.includes(line))
+    .filter(line => !managed.some(own => fileLimit(own) >= fileLimit(line)))
     .map(line => (/^\w+=[\w.%-]{0,24}$/.test(line) ? line : `${asWord(line.split('=')[0])}=…`))
 }
 
@@ -74,10 +78,7 @@ const warningsFor = async (member: Member, identity: Identity): Promise<string[]
     'log-outputs': logs = 'default',
   } = unmanaged.settings
   const logFiles = logs.split(',').filter(output => !LOG_STREAMS.includes(output))
-  const { jobs, caKey, processes, directives } = await gather({
-    jobs: member.output(
-      'grep -rlsE "etcdctl|etcdutl" /etc/crontab /etc/cron.* /var/spool/cron /etc/systemd/system',
-    ),
+  const { caKey, processes, directives } = await gather({
     caKey: ca && member.output(sh`ls ${dirname(ca)}/*ca*key*`),
     processes: otherProcesses(member),
     directives: droppedDirectives(member),
@@ -97,8 +98,7 @@ const warningsFor = async (member: Member, identity: Identity): Promise<string[]
     (await oldUnitLines(member)).some(line => SETS_PERMISSIONS.test(line)) &&
       'the old unit sets owners or modes. Do not keep those lines: the runbooks set the permissions of the data.',
     caKey && `the CA key is on the host (${caKey}). Move it to a safe place.`,
-    jobs &&
-      `etcdctl is called in ${linesOf(jobs).join(', ')}. 08-backup and 14-maintenance can replace such jobs.`,
+    'check your cron jobs and timers for etcdctl and etcdutl. 08-backup and 14-maintenance can replace such jobs.',
     ...processes.map(({ what }) => `another etcd (${what}) stays unmanaged`),
   ].flatMap(message => message || [])
 }

@@ -2,10 +2,11 @@ import move from '../../../runbooks/16-move.ts'
 import { restorable } from './09-restore/restorable.ts'
 
 /** etcd1 is the only old member. The inventory lists three prepared machines, so the included runbooks are left out. */
-export const beforeMove = (v2 = 'none', style?: 'flags') => {
+export const beforeMove = (v2 = 'none', style?: 'flags', clientPort = 'open') => {
   const w: ReturnType<typeof restorable> = restorable(4, undefined, {
     output: (_, script) => {
       if (script === 'v2_keys_at https://10.0.0.11:2379') return v2
+      if (script === 'probe_ports 10.0.0.11/2379') return `10.0.0.11/2379 ${clientPort}`
       const list = w.memberList(w.cluster.members[0]!)
       const Status = { header: JSON.parse(list).header, version: w.cluster.etcd.version, leader: '1' }
       if (/^etcdctl_over .* member list/.test(script)) return list

@@ -218,7 +218,11 @@ const refusals: [Answers, RegExp][] = [
   ],
   [
     running(KUBESPRAY, { 'endpoint status': '{"error":"remote error: tls: bad certificate"}\nError' }),
-    /^Cannot connect to etcd1.*tls: bad certificate.*clientAuth/s,
+    /^Cannot connect to etcd1.*tls: bad certificate(?!.*clientAuth).*journalctl/s,
+  ],
+  [
+    running(KUBESPRAY, { 'endpoint status': 'x509: certificate has expired or is not yet valid' }),
+    /has expired.*files on all members. Do not restart/s,
   ],
   [
     running(KUBESPRAY, { 'endpoint status': 'x509: certificate is valid for 127.0.0.1, not 10.0.0.11' }),
@@ -241,6 +245,20 @@ test('a certificate only for servers is named as the cause, also if etcdctl only
   assert.match(
     await refusal(answers, ({ members }) => notAdoptable(members[0]!)),
     /^Cannot connect to etcd1.*member-node1.pem lacks clientAuth.*reissue/s,
+  )
+})
+
+test('an expired certificate gets no advice to restart, also if etcdctl only times out', async t => {
+  const purposes = ['serverAuth' as const, 'clientAuth' as const]
+  const { certificate } = await issue(certificateSpec({ purposes }), await authority(), NOW)
+  t.mock.timers.enable({ apis: ['Date'], now: new Date('2050-01-01') })
+  const answers = {
+    ...running(KUBESPRAY, { 'endpoint status': 'context deadline exceeded' }),
+    texts: { '/etc/ssl/etcd/ssl/member-node1.pem': certificate },
+  }
+  assert.match(
+    await refusal(answers, ({ members }) => notAdoptable(members[0]!)),
+    /member-node1.pem expired on.*Do not restart/s,
   )
 })
 

@@ -77,3 +77,29 @@ for (const [unit, is_easy_to_rename, expected] of [
       .catch(error => error)
     assert.match(adviceText(details.next), expected)
   })
+
+const BY_HAND = 'user ann\nbinary /usr/bin/etcd\ncwd /home/ann\nargument etcd'
+const ONLY_DOCS = /^[^=]*Started by hand[^=]*$/
+for (const [title, describe_pid, expected] of [
+  [
+    'gets a unit with its settings, and without unknown variables',
+    `${BY_HAND}\nargument --name=a\nvariable ETCD_DATA_DIR=data\nvariable ETCD_ROOT_PASSWORD=hunter2`,
+    /User=ann\s+WorkingDirectory=.home.ann\s+Environment=ETCD_DATA_DIR=data\s+ExecStart=.usr.bin.etcd --name=a\n.*kill 55/s,
+  ],
+  ['cannot add a command to the unit', `${BY_HAND}\nargument ;\nargument +/tmp/evil`, ONLY_DOCS],
+  ['cannot be a setuid program under another name', 'user root\nbinary /usr/bin/su\ncwd /', ONLY_DOCS],
+  ['gets no unit if its process cannot be read', '', ONLY_DOCS],
+] as const)
+  test(`an etcd that was started by hand ${title}`, async () => {
+    const processes = 'net:1\n55 net:1 /usr/bin/etcd 0::/system.slice/ssh.service'
+    const w = unmanaged(DEBIAN, {
+      describe_process: '',
+      member_status: '',
+      '/proc/self/ns/net': processes,
+      describe_pid,
+    })
+    const { details } = await discovery(w)
+      .run()
+      .catch(error => error)
+    assert.match([details.output, adviceText(details.next)].join('\n'), expected)
+  })

@@ -122,6 +122,25 @@ test('a new name, and lines that the new unit lacks, get a warning', async () =>
   assert.match(shown, /the new unit does not have Nice=-10 and ExecStartPre=…\./)
 })
 
+test('only a higher limit of open files gets a warning', async () => {
+  for (const [limit, warns] of Object.entries({ 40000: false, 100000: true, infinity: true }))
+    assert.equal(
+      (await inventoryOf(withUnit(`LimitNOFILE=${limit}`))).shown.includes('LimitNOFILE'),
+      warns,
+      limit,
+    )
+})
+
+test('the operator is always told to check old jobs', async () =>
+  assert.match((await inventoryOf(unmanaged())).shown, /check your cron jobs and timers/))
+
+test('data in a home directory or in /tmp moves to the default directory', async () => {
+  for (const directory of ['/root', '/home/ann', '/tmp']) {
+    const w = unmanaged(withVariables(DEBIAN, { DATA_DIR: `${directory}/default.etcd` }))
+    assert.equal((await inventoryOf(w)).etcd.dataBase, '/var/lib/etcd')
+  }
+})
+
 test('no warning advises to keep a chown, and a drop-in with a chown is named', async () => {
   const line = 'ExecStartPre=+chown -R etcd /var/lib/etcd'
   const { shown } = await inventoryOf(withUnit(line))

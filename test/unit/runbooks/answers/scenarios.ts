@@ -295,6 +295,11 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
     size: 1,
   })),
   '17-adopt': adopting(DEBIAN),
+  '17-adopt of an etcd without a unit': adopting(DEBIAN, {
+    'etcd1 output describe_process': '',
+    'etcd1 output readlink /proc': 'net:[1]\n77 net:[1] /usr/bin/etcd 0::/system.slice/ssh.service',
+    describe_pid: 'user ann\nbinary /usr/bin/etcd\ncwd /home/ann\nargument etcd\nargument --name=a',
+  }),
   '17-adopt after a kill': adopting(DEBIAN, {
     'etcd1 output describe_process': '',
     'etcd1 output member_status': '',
