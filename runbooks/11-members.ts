@@ -103,6 +103,8 @@ export default runbook(
     prepare: ({ members }, options) => replacedHosts(members, options),
     requiredHosts: ({ hosts, members, options }) =>
       options.own.has('replace') ? replacedHosts(members, options) : hosts,
+    // An unreachable member may be the machine that this run must add.
+    worksWithout: ({ role }) => role !== 'member',
     examples: [
       'zx runbooks/11-members.ts --dry-run  # first edit members in hosts.yaml',
       'zx runbooks/11-members.ts            # show the plan, ask, and apply it',

@@ -226,7 +226,8 @@ function differentHashes(members: Host[], replies: string[]) {
   const state = 'all members still serve clients'
   if (!hashes)
     return failed('Cannot compare the hashes', {
-      because: 'etcd compacted its revisions between two hashes',
+      because:
+        'the members did not report hashes of the same revisions. A compaction between two hashes can cause this',
       state,
       next: 'run the same command again',
     })

@@ -135,9 +135,8 @@ export const writeAll = async (steps: Steps, apply: Apply, title: string, drift:
 export const stillDiffers = ({ host, changes }: Drift): Problem =>
   failed(`${host.name} still differs after the change`, {
     output: changes.map(({ resource, how }) => `${resource}: ${how}`).join('\n'),
-    because: 'another program may write the same files',
     state: 'the change was written, later steps did not start',
-    next: 'run the same command again with --verbose',
+    next: 'check whether another program changes these resources. Then run the same command again with --verbose',
   })
 
 /** Compares hosts with their resources, writes what differs, and compares them again. A dry run shows the diff. */

@@ -47,7 +47,7 @@ during_roll() {
   damage "$1"
   setting "config: { snapshot-count: $((20000 + BATS_TEST_NUMBER)) }"
   run -1 runbook 04-cluster --yes
-  [[ $output == *"rollback of $VICTIM is not verified"*"--replace $VICTIM"* && $output != *'correct the value'* ]]
+  [[ $output == *"rollback of $VICTIM is not verified"*"--replace $VICTIM"* && $output != *'find the cause, then'* ]]
 }
 
 # Prints the commands of the first urgent finding in $output, except those that only read.

@@ -110,7 +110,7 @@ export const fetchBackup = (
   receiveBackup(host.cluster, manifest, emit, {
     name: host.name,
     place: `on ${manifest.member}`,
-    ifDamaged: `run the same command again. If it fails again, check the disk of ${host.name}`,
+    ifDamaged: 'run the same command again. If it fails again, use another backup',
     // `head -c` writes 8 kB at a time, which takes three times as long.
     send: stdout =>
       host.$({

@@ -185,7 +185,7 @@ const replaceFolder = (folder: string, files: Record<string, string | Buffer>): 
     throw failed(`${folder} cannot be written`, {
       because: (error as Error).message,
       state: `the previous folder is unchanged, or renamed to ${basename(folder)}.before-<time>`,
-      next: `make ${parent} writable, then run the same command again`,
+      next: 'fix the cause, then run the same command again',
     })
   }
 }

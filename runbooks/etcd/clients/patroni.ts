@@ -72,7 +72,7 @@ const parseNode = (node?: Value) => ({
 const notChecked = (message: string) =>
   warning(message, {
     kind: 'patroni-unread',
-    because: 'etcd did not answer in time, or a client has written too many keys or too large values',
+    because: 'the read failed, or reached its limit of time or size',
     next: 'check Patroni yourself before a member stops: see “Patroni was not checked” in docs/clients.md',
   })
 

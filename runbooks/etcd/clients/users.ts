@@ -101,10 +101,7 @@ export const clusterHasAuth = async (cluster: Cluster): Promise<boolean | undefi
 
 export const AUTH_UNKNOWN = warning('Cannot read whether authentication is on', {
   kind: 'authentication-unknown',
-  next: [
-    'a member did not answer in time, or rejects a certificate. Fix any other finding, then run:',
-    runbookCommand('status'),
-  ],
+  next: ['fix any other finding, then run:', runbookCommand('status')],
 })
 
 /** A warning unless authentication is on as the inventory asks. A restore or `etcdctl auth disable` switches it off. */

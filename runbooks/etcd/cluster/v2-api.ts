@@ -14,6 +14,7 @@ export const v2ApiInUse = (
   return refused(hasKeys ? `${name} has keys in the v2 API` : `Cannot read the v2 API of ${name}`, {
     because: `managed members do not serve that API, and backups do not contain its keys. The answer was: ${answer || 'empty'}`,
     next: [
+      !hasKeys && 'Fix that error, and run the same command again. Or, if the v2 API is on:',
       'Move all clients to the v3 API. For Patroni: pause it, change etcd: to etcd3: in its settings, restart it, and resume it.',
       `Then remove enable-v2 from ${settings}, and restart one member at a time.`,
       'See “The v2 API” in docs/coming-from.md.',

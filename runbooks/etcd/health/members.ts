@@ -13,6 +13,7 @@ import { type Diagnosis, diagnose, type MemberDiagnosis } from './diagnose.ts'
 import { type Findings, fail, onEach, refusesLogin, unreachableHost, warn } from './finding.ts'
 import { lastResort } from './last-resort.ts'
 import { isKnownMember } from './other-members.ts'
+import { isAllEmpty } from './recovery.ts'
 import type { Finding } from './status/table.ts'
 
 const STATUS = runbookCommand('status')
@@ -201,8 +202,10 @@ function* memberHealth(
         runbookCommand('04-cluster'),
       ],
     )
-  // An unfinished runbook has stopped the member on purpose, and has its own finding.
-  if (unfinishedRunbook(host) && host.service.ActiveState === 'inactive') return
+  // An unfinished runbook has stopped or killed the member on purpose, and has its own finding.
+  const { ActiveState, Result } = host.service
+  const isKilled = ActiveState === 'failed' && Result === 'signal'
+  if (unfinishedRunbook(host) && (ActiveState === 'inactive' || isKilled)) return
   // etcdctl asks the new address, so the other findings would be wrong.
   if (member.newAddress) {
     const message = `${name} has the new address ${member.newAddress} in the inventory, and has not moved there yet`
@@ -283,9 +286,11 @@ const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?:
   const down = (why: string, next: Advice = repair) =>
     fail('member-down', `${name} does not answer: ${why}`, recovery ?? next)
   const { ActiveState = 'inactive', Result, NRestarts } = host.service
+  if (ActiveState === 'inactive' && !recovery && isAllEmpty(host.cluster))
+    return down('the cluster is not set up', runbookCommand('all'))
   if (ActiveState === 'inactive') return down('etcd.service is not running', runbookCommand('04-cluster'))
   if (ActiveState === 'failed')
-    return down(loggedError ? `etcd crashed: ${loggedError}` : `etcd.service failed (${Result})`)
+    return down(`etcd.service failed (${Result})${loggedError ? `. Its last error: ${loggedError}` : ''}`)
   if (ActiveState === 'activating') {
     const isCrashing = loggedError && (Number(NRestarts) > 0 || Result !== 'success')
     return down(

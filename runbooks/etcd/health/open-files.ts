@@ -25,7 +25,7 @@ export const fileShortage = async (member: Member): Promise<FileShortage | undef
     isAtLimit,
     why: `${isAtLimit ? 'accepts' : 'may soon accept'} no new clients: etcd has ${open} open files, and its limit is ${limit}`,
     next: [
-      `restart the client that leaks connections.${isIP(client) ? ` Most come from ${client}.` : ''} To list them:`,
+      `if a client leaks connections, restart it.${isIP(client) ? ` Most come from ${client}.` : ''} To list them:`,
       onHost(member, `ss -tn sport = :${clientPort}`),
     ],
   }

@@ -41,7 +41,7 @@ export const recordBootstrap = ({ name, backup, pki }: ClusterSpec): void => {
     throw failed(`Cannot record on this machine that the cluster ${name} exists`, {
       because: (error as Error).message,
       state: 'all members are running',
-      next: 'make that directory writable, then run the same command again',
+      next: 'fix the cause, then run the same command again',
     })
   }
 }

@@ -200,7 +200,7 @@ const unreadableRecord = (cluster: Cluster) => {
       {
         kind: 'credentials-unknown',
         because: (error as Error).message,
-        next: 'run this as the owner of that directory',
+        next: 'fix the cause. If permission is denied, run this as the owner of that directory',
       },
     )
   }

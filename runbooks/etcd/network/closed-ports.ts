@@ -52,7 +52,7 @@ export const closedPorts = async (from: Host, hosts: Host[]): Promise<ClosedPort
 const howToOpen = async (host: Host, ports: number[]): Promise<Advice> => {
   if (host.unreachable || !(await host.output('firewall-cmd --state')))
     return [
-      'allow the members in these rules, and in the firewalls of your network:',
+      'check the route. Then allow the members in these rules, and in the firewalls of your network:',
       onHost(host, 'nft list ruleset'),
     ]
   const rules = [ports.map(port => `--add-port=${port}/tcp`).join(' ')]

@@ -44,8 +44,9 @@ export const virtualIpNotOnOneHost = async (cluster: Cluster): Promise<Problem |
   }
   if (holders.length > 1)
     return failed(`${listed(holders.map(({ name }) => name))} hold ${address} at the same time`, {
-      because: 'IP protocol 112 (VRRP) does not pass between them, so client connections can break',
+      because: 'client connections can break',
       ...advice,
+      next: ['check that IP protocol 112 (VRRP) passes between them, and read the log:', advice.next],
     })
   if (holders.length || loadBalancers.some(host => host.unreachable)) return
   const isConfigured = (await onAll(loadBalancers, configuredVirtualIp)).includes(address)

@@ -55,7 +55,7 @@ export const ensureCa = async (cluster: ClusterSpec, kind: CaKind, now: Date): P
     throw failed(`Cannot create the ${kind} CA in ${directory}`, {
       because: (error as Error).message,
       state: 'this step changed no host. The next run completes the files in the directory',
-      next: 'make the directory writable and run this again',
+      next: 'fix the cause, then run the same command again',
     })
   }
 }

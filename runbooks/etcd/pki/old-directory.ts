@@ -51,7 +51,7 @@ const unreadableDirectory = (cluster: Cluster, kind: CaKind) => {
   } catch (error) {
     return refused(`Cannot read ${cluster.pki.directory}`, {
       because: (error as Error).message,
-      next: 'run this as the owner of that directory, or give the directory to this user',
+      next: 'fix the cause. If permission is denied, run this as the owner of that directory, or give the directory to this user',
     })
   }
 }

@@ -4,7 +4,7 @@
 # etcdutl checks all other bytes against the trailer.
 # Shown as: check that $1 has the checksum $2
 require_trailer() { # SNAPSHOT SHA256
-  [ -e "$1" ] || die "$1 no longer exists. Newer backups have replaced it"
+  [ -e "$1" ] || die "$1 no longer exists"
   [ "$(trailer_of "$1")" = "$2" ] || die "$1 does not have the checksum in its manifest. It is damaged or forged"
 }
 

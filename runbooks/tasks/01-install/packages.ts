@@ -42,7 +42,7 @@ async function needsRefresh(member: Host) {
 }
 
 async function refreshPackageLists(member: Host) {
-  const next = 'give the host access to its package sources, or set install.from: push'
+  const next = 'fix the cause. If the host has no access to package sources, set install.from: push'
   try {
     await member.change({ timeout: 300, state: 'nothing was installed', next })`
       ${(await packageManager(member)) === 'apt' ? APT_UPDATE : sh`dnf -y -q makecache >&2`}

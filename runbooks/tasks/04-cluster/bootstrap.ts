@@ -103,7 +103,7 @@ async function createDiscoveryToken({ cluster, members, change }: Run) {
 
   const onFailure = {
     state: 'nothing was started',
-    next: `check that ${names(first)} reaches the discovery service, then run the same command again`,
+    next: `check the discovery settings, and that ${names(first)} reaches the service. Then run the same command again`,
   }
   const create = (member: Host) => member.change(onFailure)`${requestToken(member)}`
   await change(`Create a discovery token for ${members.length} members`, first, create)

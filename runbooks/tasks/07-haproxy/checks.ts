@@ -100,7 +100,7 @@ export async function servesNoClients(host: Host) {
   const [client] = serving(await inspect(host.cluster))
   const [closed] = problem && client ? await closedPorts(client, [host]) : []
   if (!closed) return problem
-  return failed(`A firewall blocks port ${closed.ports} of ${host.name}`, {
+  return failed(`Port ${closed.ports} of ${host.name} is not reachable`, {
     because: `${closed.from.name} cannot connect to it`,
     state: problem!.details.state,
     next: ['open the port, then run the same command again.', closed.next],

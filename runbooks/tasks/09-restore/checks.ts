@@ -130,10 +130,12 @@ const clockOutsideValidity = async (member: Member) => {
 const brokenProgram = async (member: Member) => {
   const { path, version } = await installedEtcd(member)
   // A shell runs an empty file without an error.
-  const test = sh`${path} --version 2>/dev/null | grep -q '^etcd Version' || echo broken`
-  if ((await member.output(test)) !== 'broken') return
+  const test = sh`${path} --version 2>&1 | head -n 3; ${path} --version 2>/dev/null | grep -q '^etcd Version' || echo broken`
+  const lines = (await member.output(test))?.split('\n')
+  if (!lines?.pop()?.endsWith('broken')) return
   return refused(`${path} does not run`, {
-    because: 'the file is damaged, or its disk is mounted noexec',
+    because: 'it prints no version',
+    output: lines.join('\n') || undefined,
     next: [
       version !== member.cluster.etcd.version && `set etcd.version to ${version} in the inventory, then:`,
       runbookCommand('01-install', '--limit', member.name),

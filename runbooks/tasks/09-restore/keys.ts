@@ -149,7 +149,7 @@ async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Or
           because: history.next
             ? 'the keys did not exist at that time, but the history has them'
             : difference.new.total
-              ? `the keys were written later. The cluster has ${count(difference.new.total, 'key')} there now`
+              ? `the keys did not exist at that time. The cluster has ${count(difference.new.total, 'key')} there now`
               : 'the prefix is wrong, or the keys did not exist at that time',
           state: NO_CHANGE,
           next,

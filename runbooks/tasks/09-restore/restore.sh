@@ -6,13 +6,13 @@ discard_if_damaged() { # STAGING SHA256: fails if the copy was damaged. The next
   copy=$1/$2.db
   [ "$(trailer_of "$copy") $(head -c -32 "$copy" | sha256sum)" != "$2 $2  -" ] || return 0
   rm -f "$1/chosen" "$copy"
-  die 'the checksum of the snapshot does not match on this host. Check the disk'
+  die 'the checksum of the snapshot does not match on this host. This copy was deleted'
 }
 
 # Shown as: keep a link to the backup $1 in $2
 pin_backup() { # FILE STAGING SHA256: a hard link keeps the backup when the timer removes FILE
   [ ! -e "$2/$3.db" ] || return 0
-  [ -e "$1" ] || die "$1 no longer exists. Newer backups have replaced it"
+  [ -e "$1" ] || die "$1 no longer exists"
   begin_copy "$2" "$3"
   if ! ln "$1" "$2/$3.db" 2>/dev/null; then # on another disk
     dd if="$1" of="$2/$3.part" bs=1M oflag=nocache status=none

@@ -93,7 +93,7 @@ async function addLearner({ cluster, members, change }: Run, host: Host, peer: H
   const etcdctl = etcdctlAt(cluster.oldClusterUrl)
   const onFailure = {
     state: `${name} is stopped and has not joined. etcd adds a member only while all voting members are connected`,
-    next: ['start the member that is down, then run this again. To find it:', runbookCommand('status')],
+    next: ['fix the cause, then run this again. To see whether a member is down:', runbookCommand('status')],
   }
 
   const add = async () => {

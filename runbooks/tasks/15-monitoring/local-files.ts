@@ -32,7 +32,7 @@ export const ensureLocalFiles = async (
     } catch (error) {
       throw failed(`${folder} cannot be written`, {
         because: (error as Error).message,
-        next: 'make it writable and run this again',
+        next: 'fix the cause, then run the same command again',
       })
     }
   }

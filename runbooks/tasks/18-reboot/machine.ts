@@ -55,6 +55,9 @@ export const needsReboot = async (machine: Host): Promise<boolean> => {
     command: 'dnf needs-restarting -r',
     output,
     state: `${machine.name} was not rebooted`,
-    next: ['leave out --if-needed, or run:', onHost(machine, 'dnf -y install dnf-plugins-core')],
+    next: [
+      'leave out --if-needed. Or, if dnf lacks that command, run:',
+      onHost(machine, 'dnf -y install dnf-plugins-core'),
+    ],
   })
 }

@@ -105,7 +105,7 @@ export const logins: Entry[] = [
     'refuse',
     { arrange: testbed => hostKeys(testbed, HOST, 'ssh: { port: 2222 }') },
     'etcd2 (',
-    'the machine is up but no sshd listens on that port',
+    'no sshd listens on that port',
     'check ssh.port',
     NOTHING,
   ),

@@ -189,6 +189,6 @@ test('keepalived does not start behind a closed port', async t => {
   })
   let now = Date.now()
   t.mock.method(Date, 'now', () => (now += 20_000))
-  await assert.rejects(w.run(haproxy), { message: 'A firewall blocks port 2379 of lb2' })
+  await assert.rejects(w.run(haproxy), { message: 'Port 2379 of lb2 is not reachable' })
   assert.doesNotMatch(w.log.join(), /keepalived\.service/)
 })

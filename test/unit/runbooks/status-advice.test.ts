@@ -149,3 +149,9 @@ test('01-install brings back a lost etcdctl, which the pending upgrade needs', a
   const { copied } = withCopiedFolders(withEtcd(w.demo, { version: '3.7.1' }))
   assert.ok(await w.run(install, [], copied))
 })
+
+test('status names all.ts on empty hosts', async () => {
+  const w = emptyHosts()
+  const found = (await findingsOf(w, w.demo)).filter(({ kind }) => kind === 'member-down')
+  assert.match(remarkText(found[0]!), /not set up.*all\.ts/s)
+})

@@ -90,7 +90,7 @@ const duplicateMachine = async (host: Host) => {
       next: `give ${host.name} its own machine in the inventory`,
     })
   return warning(`it has the machine-id of ${first.name}`, {
-    because: 'it was cloned, so journals and DHCP leases can confuse the two machines',
+    because: 'journals and DHCP leases can confuse the two machines',
     next: ['create a new ID, then reboot:', onHost(host, 'rm /etc/machine-id && systemd-machine-id-setup')],
   })
 }
@@ -156,7 +156,9 @@ const filteredPorts = async (member: Member) => {
     const isPeer = to.role === 'member'
     const problem = isPeer && isCertain ? refused : warning
     return problem(`no answer from ${to.name}, port ${ports.join(' and ')}`, {
-      because: `a firewall blocks the packets, but ${isPeer ? 'members must be able to connect to each other' : '07-haproxy tests each load balancer from a member'}`,
+      because: isPeer
+        ? 'members must be able to connect to each other'
+        : '07-haproxy tests each load balancer from a member',
       next,
     })
   })

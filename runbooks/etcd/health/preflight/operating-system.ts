@@ -213,7 +213,7 @@ const lowFileLimit = async (member: Member) => {
     })
   if (LoadState === 'loaded' && Number(LimitNOFILE) < MIN_OPEN_FILES)
     return warning(`etcd can open only ${LimitNOFILE} files`, {
-      because: `a drop-in of ${UNIT} sets this limit, and each client needs a file`,
+      because: `${UNIT} or a drop-in sets this limit, and each client needs a file`,
       next: ['remove LimitNOFILE=, and reload systemd:', onHost(member, `systemctl cat ${UNIT}`)],
     })
 }

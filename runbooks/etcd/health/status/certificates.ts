@@ -105,6 +105,9 @@ export function* unfinishedRotation(members: HostCertificates[]): Findings {
     yield warn(
       'ca-replaced',
       `The ${listed([...kinds])} CA is being replaced: members still trust the old CA`,
-      ['list the clients that may need the old CA. Then --finish removes it:', runbookCommand(ROTATE)],
+      [
+        'resume the rotation, which can restart members. It keeps the old CA while clients may need it, and lists them:',
+        runbookCommand(ROTATE),
+      ],
     )
 }

@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ProcessOutput } from 'zx'
+import type { Connection } from '../../../../lib/ssh/connection.ts'
+import { connectCluster } from '../../../../lib/steps/connect.ts'
+import type { FactCache } from '../../../../lib/steps/facts.ts'
 import { lastLines } from '../../../../lib/steps/host.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
 import { CRASHES } from '../../simulation/crashes.ts'
 import { stubLog } from '../../simulation/journal.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
@@ -35,4 +39,13 @@ test('shell functions also cut the stack before they choose the last lines', asy
       assert.ok(stderr.startsWith(`${cause}\n`), stderr)
     }
   }
+})
+
+test('a SIGKILL counts as a timeout only after the time is over', async () => {
+  const run: Connection['run'] = async () => ({ code: 137, stdout: '', stderr: '' })
+  const connected = await connectCluster(cluster(), async () => ({ run }) as Connection, {} as FactCache)
+  const because = (timeout: number) =>
+    connected.cluster.members[0]!.$({ timeout })`etcdutl`.catch(error => error.details.because)
+  assert.equal(await because(3600), 'it exited with code 137 (SIGKILL)')
+  assert.equal(await because(0), 'it did not finish within 0 s')
 })

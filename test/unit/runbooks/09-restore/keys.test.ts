@@ -238,7 +238,7 @@ test('a prefix that has keys in the cluster is not called wrong', async () => {
   const { details }: Problem = await comparing({ new: 2 })
     .restore(KEYS)
     .catch(error => error)
-  assert.equal(details.because, 'the keys were written later. The cluster has 2 keys there now')
+  assert.equal(details.because, 'the keys did not exist at that time. The cluster has 2 keys there now')
 })
 
 test('the data of the scratch etcd is synced while it grows', async () => {

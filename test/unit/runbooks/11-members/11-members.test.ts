@@ -6,6 +6,7 @@ import { renderConfig } from '../../../../runbooks/etcd/config/formats.ts'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { cannotJoin } from '../../../../runbooks/tasks/11-members/joining.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { asked, serving, withData } from '../../simulation/fake-members.ts'
 import { killedRuns, moments } from '../../simulation/kill.ts'
@@ -279,4 +280,13 @@ test('a member moves in a run of its own if a new member cannot reach its old ad
   w.listed.get('old')!.delete('etcd3')
   await assert.rejects(w.join(), { exit: 5, message: /^etcd3 cannot connect to the old address of etcd1/ })
   assert.deepEqual(w.log, [])
+})
+
+test('the advice for an unreachable new machine does not leave it out', async () => {
+  const w = restorable()
+  lose(w, 2)
+  w.switchOff('etcd3')
+  const { exit, details } = await w.join().catch(error => error)
+  assert.equal(exit, 3)
+  assert.doesNotMatch(adviceText(details.next), /--limit/)
 })
