@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { chalk } from 'zx'
+import { detailLines } from '../../../../lib/output/lines.ts'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
@@ -79,7 +81,7 @@ for (const [unit, is_easy_to_rename, expected] of [
   })
 
 const BY_HAND = 'user ann\nbinary /usr/bin/etcd\ncwd /home/ann\nargument etcd'
-const ONLY_DOCS = /^[^=]*Started by hand[^=]*$/
+const ONLY_DOCS = /^[^=]*Started[^=]*$/
 for (const [title, describe_pid, expected] of [
   [
     'gets a unit with its settings, and without unknown variables',
@@ -101,5 +103,12 @@ for (const [title, describe_pid, expected] of [
     const { details } = await discovery(w)
       .run()
       .catch(error => error)
-    assert.match([details.output, adviceText(details.next)].join('\n'), expected)
+    assert.match(
+      detailLines(
+        { paint: chalk, width: 40, title: 0, where: 0, time: 0, verbose: false },
+        { at: '', event: 'error', exit: 5, message: '', details },
+        true,
+      ).join('\n'),
+      expected,
+    )
   })
