@@ -101,7 +101,7 @@ export default runbook(
       const risk = demotionRisk(state, options.allowDowntime)
       // A rehearsal stops no member, so Patroni needs no pause yet.
       if (options.own.has('rehearse')) await report(risk)
-      else await check('Check that clients tolerate a restart', risk)
+      else await run.checkRealRun('Check that clients tolerate a restart', risk)
       await checkCapacity(run, state)
     }
     if (options.own.has('rehearse')) return rehearseUpgrade(run, onOtherVersion(state))

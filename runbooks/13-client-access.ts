@@ -144,7 +144,7 @@ async function requireEndpoints({ cluster, isIncluded, report }: Run) {
 }
 
 async function enableAuth(run: Run<'clients-updated'>, member: Host) {
-  const { cluster, options, check, agree, change, report } = run
+  const { cluster, options, agree, change, report } = run
   const lockout = () => wouldBeLockedOut(member, options.own.has('clients-updated'))
   const [{ clients, unread }, connected] = await Promise.all([
     detectClients(member),
@@ -155,9 +155,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
     options.own.has('clients-updated') && unread,
     outdatedPatroni(await inspect(cluster), clients, leaveOff),
   )
-  // A check in a dry run would claim that the new users may fix the problem.
-  if (options.dryRun) await report(lockout())
-  else await check('Check that clients are ready for authentication', lockout())
+  await run.checkRealRun('Check that clients are ready for authentication', lockout())
 
   const later = clients.filter(({ program }) => program !== 'kubernetes')
   await report(

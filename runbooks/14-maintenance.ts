@@ -95,8 +95,7 @@ export default runbook(
     const fragmented = leaderLast(mustCompact ? members : await hostsWhere(members, isWorthDefragmenting))
     await check('Check the disk space for a copy of each database', fragmented.map(noSpaceForCopy))
     const outage = fragmented[0] && keepsQuorum && neededByClients(run, fragmented[0])
-    if (options.dryRun) await report(outage)
-    else await check('Check that quorum holds while a member pauses', outage)
+    await run.checkRealRun('Check that quorum holds while a member pauses', outage)
     // A full cluster already refuses writes, and restarts would delay its recovery.
     const offline = isOverQuota ? [] : await hostsWhere(fragmented, member => shouldGoOffline(run, member))
     const restarts = offline.length ? `${names(offline)} will restart. ` : ''

@@ -155,7 +155,7 @@ async function checkAndAsk(run: Run<'upgrade'>, machines: Host[], outdated: Host
   if (members.length) await etcd.diagnose?.()
 
   const outages = await allProblems(machines.map(clientOutage))
-  await check('Check the effect on clients', etcd.harm?.(members), outages)
+  await run.checkRealRun('Check the effect on clients', etcd.harm?.(members), outages)
   await report(notice(`order: ${names(machines)}; one at a time, each verified before the next`))
   const effect = outages.length
     ? 'Clients of a load balancer get no answer while it reboots.'

@@ -27,7 +27,7 @@ const resultMarkup = (end: Of<'end'> | undefined, start?: Of<'start'>): Markup =
   if (!end) return html`<p class="result failed">The run did not finish</p>`
   const { exit } = end
   if (exit === 10)
-    return html`<p class="result would-change">A plan with ${count(end.changed, 'change')}. ${dryRunPromise(start)}</p>`
+    return html`<p class="result would-change">A plan with ${count(end.wouldChange ?? 0, 'change')}. ${dryRunPromise(start)}</p>`
   return html`<p class="result ${exit ? 'failed' : 'ok'}">${resultOf(end)}${exit > 0 && ` (exit ${exit})`}</p>`
 }
 

@@ -34,6 +34,17 @@ export const wordsOf = (command: string): string[] | undefined => {
   return command.match(/(?:'[^']*'|\\'|[^\s'])+/g)?.map(word => word.replace(/'([^']*)'|\\(')/g, '$1$2'))
 }
 
+const TOKEN = new RegExp(`(?:${QUOTED.source}|[^\\s;&|()<>\`])+|[\\n;&|()\`]`, 'gs')
+
+/** The words of each simple command in a script, without quotes and comments. Nothing is expanded. */
+export const simpleCommands = (script: string): string[][] => {
+  const commands: string[][] = [[]]
+  for (const [token] of script.replaceAll('\\\n', '').matchAll(TOKEN))
+    if (/^[\n;&|()`]$/.test(token)) commands.push([])
+    else if (token[0] !== '#') commands.at(-1)!.push(token.replace(/'([^']*)'|"([^"]*)"|\\(.)/g, '$1$2$3'))
+  return commands
+}
+
 /** Runs commands as one script. `onExit` gets the exit code of each command that has run, as soon as it is known. */
 export const withExitCodes =
   (run: Session['run'], commands: string[], onExit: (code: number) => void): Session['run'] =>

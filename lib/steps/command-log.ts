@@ -1,12 +1,21 @@
+import type { Problem } from '../errors/problem.ts'
 import type { ChangeNote, Command, Emit } from '../output/events.ts'
 import { splitCommands } from '../ssh/commands.ts'
 import type { Connection, Request } from '../ssh/connection.ts'
 import type { Result } from '../ssh/protocol.ts'
+import type { ClusterSpec, HostSpec } from './spec.ts'
 import { skipLocalCommands } from './zx-hooks.ts'
 
 /** zx has joined the values and the text of a local command, so any word after the program can be a secret. */
 const programOf = (line: string): string =>
   `${/^\s*([\w./-]+)(?:\s|$)/.exec(line)?.[1] ?? 'a local command'} …`
+
+/** Returns why a script must not be sent. `changing` has all hosts of the running steps. It is undefined for a read. */
+export type ScriptCheck = (
+  host: HostSpec & { cluster: ClusterSpec },
+  script: string,
+  changing?: HostSpec[],
+) => Problem | undefined
 
 /** The only way to change a host. It records each command. In a plan, it records the commands and sends none. */
 export const commandLog = (emit: Emit) => {
@@ -14,6 +23,12 @@ export const commandLog = (emit: Emit) => {
   return {
     /** What the steps of a dry run would have changed so far. */
     planned: [] as ChangeNote[],
+
+    /** The hosts of each step that is changing hosts now. */
+    changing: new Set<HostSpec[]>(),
+
+    /** The `checkScript` of the running runbook. */
+    checkScript: undefined as ScriptCheck | undefined,
 
     /** Whether the running step only lists its commands, in a dry run. */
     isPlan: () => current?.isPlan === true,

@@ -4,8 +4,12 @@ import { count } from '../util/text.ts'
 
 type Heading = { name: string; number: string; title: string }
 
+/** The fields of an event for this number of changes. A dry run changes nothing. */
+export const countChanges = (changes: number, dryRun: boolean) =>
+  dryRun ? { changed: 0, wouldChange: changes } : { changed: changes }
+
 /** Emits the events for runbooks and steps, and counts their changes. */
-export const trackProgress = (emit: Emit) => {
+export const trackProgress = (emit: Emit, dryRun = false) => {
   const counts = new Map<Heading, { steps: number; changed: number; ok: number }>()
   /** The running runbook is last, behind the runbooks that include it. */
   const stack: { runbook: Heading; changedBefore: number }[] = []
@@ -19,7 +23,13 @@ export const trackProgress = (emit: Emit) => {
   const endSection = () => {
     if (!shown) return
     const { changed, ok } = counts.get(shown)!
-    emit({ event: 'runbook-end', number: shown.number, title: shown.title, changed, ok })
+    emit({
+      event: 'runbook-end',
+      number: shown.number,
+      title: shown.title,
+      ...countChanges(changed, dryRun),
+      ok,
+    })
     shown = undefined
   }
   const startSection = () => {

@@ -10,6 +10,7 @@ import {
   Problem,
   type Problems,
   toProblem,
+  warning,
 } from '../errors/problem.ts'
 import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
 import { remarkOf } from '../output/lines.ts'
@@ -45,6 +46,13 @@ const stopsDryRun = (error: unknown) =>
   error instanceof Problem &&
   (error.exit === EXIT.interrupted || error.exit === EXIT.unreachable || error.kind === PERMANENT)
 
+/** The warning of a dry run about a refusal that its planned changes may lift. */
+export const mayBeRefused = ({ message, details }: Problem): Problem =>
+  warning(`The real run would be refused, unless its earlier steps fix this:\n${message}`, {
+    ...details,
+    state: undefined,
+  })
+
 /** Creates the steps of one run. `requireLock` throws if another run holds the lock. `ownFile` is as in `Runbook`. */
 export const createSteps = (
   { options, emit, prompts, interrupts }: Terminal,
@@ -58,10 +66,12 @@ export const createSteps = (
   let lastChange = 'the first checks'
   const log = commandLog(emit)
 
-  /** In a dry run, a problem may exist only because earlier changes were not made. Then it is a note. */
+  /** In a dry run, a problem may exist only because earlier changes were not made. Then the dry run continues. */
   const excuse = (error: unknown): boolean => {
     if (!dryRun || !progress.totals.changed || !(error instanceof Problem) || stopsDryRun(error)) return false
-    emit({ event: 'note', message: `this is checked again after the changes above: ${error.message}` })
+    if (error.exit === EXIT.refused && error.kind !== NOT_SET_UP)
+      emit({ event: 'warning', ...remarkOf(mayBeRefused(error)) })
+    else emit({ event: 'note', message: `this is checked again after the changes above: ${error.message}` })
     return true
   }
 
@@ -69,6 +79,7 @@ export const createSteps = (
   const plan = (title: string, work: () => Promise<unknown>) =>
     log.during(title, true, work).catch(error => {
       if (stopsDryRun(error)) throw error
+      if (error?.exit === EXIT.refused) return report(mayBeRefused(error))
       // JSON.parse fails on the empty output of a skipped command.
       const needsResult = error instanceof Problem || error?.message === 'Unexpected end of JSON input'
       if (ownFile && !needsResult) {
@@ -139,15 +150,17 @@ export const createSteps = (
   }
 
   /** Runs `work` on each host, between the two events that mark a change there. */
-  const mutate = <One extends Host>(title: string, hosts: One[], notes: ChangeNote[], work: Work<One>) =>
-    onAll(hosts, async host => {
+  const mutate = <One extends Host>(title: string, hosts: One[], notes: ChangeNote[], work: Work<One>) => {
+    log.changing.add(hosts)
+    return onAll(hosts, async host => {
       if (log.isPlan()) return work(host)
       const resources = notes.filter(note => note.host === host.name && note.what !== 'action')
       const what = resources.length ? resources.map(note => note.what) : [title]
       const about = { host: host.name, step: title, what }
       emit({ event: 'mutation', phase: 'begin', ...about, changes: resources })
       await work(host).finally(() => emit({ event: 'mutation', phase: 'end', ...about }))
-    })
+    }).finally(() => log.changing.delete(hosts))
+  }
 
   const report = async (...problems: Problems[]): Promise<void> => {
     for (const problem of await allProblems(problems)) {
@@ -170,6 +183,28 @@ export const createSteps = (
     await step(title, hosts, apply =>
       apply(title, { ...more, notes }, () => mutate(title, hosts, notes, work)),
     )
+  }
+
+  /** The refusals that a dry run has passed, to show its remaining steps. */
+  const refusals: Problem[] = []
+  const foresee = async (...checks: Problems[]) => {
+    const problems = await allProblems(checks)
+    refusals.push(...problems.filter(({ level }) => level === 'fail'))
+    await report(problems.filter(({ level }) => level !== 'fail'))
+  }
+
+  /** Ends a dry run as the real run would end. @throws the first foreseen refusal */
+  const endPreview = async () => {
+    const [first] = refusals
+    if (!first) return
+    const adviceOf = ({ details }: Problem) => JSON.stringify(details.next)
+    const others = new Map(refusals.map(one => [adviceOf(one), one]))
+    others.delete(adviceOf(first))
+    for (const { message, details } of others.values())
+      await report(
+        warning(`The real run would also be refused for this:\n${message}`, { ...details, state: undefined }),
+      )
+    throw new Problem(first.exit, first.message, { ...first.details, state: undefined, kind: PERMANENT })
   }
 
   const forRunbooks = {
@@ -196,6 +231,10 @@ export const createSteps = (
       })
       await report((await settled)?.filter(({ level }) => level === 'warn'))
     },
+
+    /** Like `check`, for a refusal that only the operator can lift. A dry run first shows its remaining steps. */
+    checkRealRun: (title: string, ...checks: Problems[]): Promise<void> =>
+      dryRun ? foresee(checks) : forRunbooks.check(title, ...checks),
 
     /**
      * Changes these hosts at the same time. Without hosts there is no step.
@@ -226,6 +265,6 @@ export const createSteps = (
     /** Names what changes take away, for a runbook that asks before the step. */
     losses: trackLosses(report, question => ask(question, prompts.agree)),
   }
-  return { forRunbooks, step, mutate, excuse, options, emit, progress, log }
+  return { forRunbooks, step, mutate, excuse, foresee, endPreview, options, emit, progress, log }
 }
 export type Steps = ReturnType<typeof createSteps>

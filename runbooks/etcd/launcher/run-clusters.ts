@@ -3,6 +3,7 @@ import { prompter } from '../../../lib/cli/prompts.ts'
 import { EXIT, type ExitCode, worst } from '../../../lib/errors/exit-codes.ts'
 import { type Problem, toProblem } from '../../../lib/errors/problem.ts'
 import { emitter, jsonLines } from '../../../lib/output/events.ts'
+import { countChanges } from '../../../lib/steps/progress.ts'
 import { limiter } from '../../../lib/util/functions.ts'
 import { type ClusterSpec, limitHosts } from '../inventory/cluster.ts'
 import { sharedTerminal } from './clusters-table.ts'
@@ -50,6 +51,6 @@ export const runOnClusters = async (run: Invocation, clusters: ClusterSpec[]): P
   const ms = Math.round(performance.now() - started)
   const emit = emitter([options.json ? jsonLines(process.stdout) : screen.sink])
   emit({ event: 'clusters', exit, ms, clusters: all.map(({ row }) => row) })
-  emit({ event: 'end', exit, changed, failed, ok, hosts, ms })
+  emit({ event: 'end', exit, ...countChanges(changed, options.dryRun), failed, ok, hosts, ms })
   return exit
 }

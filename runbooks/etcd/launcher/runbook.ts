@@ -4,7 +4,10 @@ import { fileURLToPath } from 'node:url'
 import { isMain, wordsAfter } from '../../../lib/cli/argv.ts'
 import type { Name } from '../../../lib/cli/options.ts'
 import { type Problems, runbookCommand } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run, Runbook } from '../../../lib/steps/run.ts'
+import { restartEtcd } from '../service/restart.ts'
+import { plainRestart } from './plain-restart.ts'
 import '../../../lib/steps/zx-hooks.ts'
 import { backUpPki, checkPki } from '../backup/restic/pki.ts'
 import { updateClientCredentials } from '../clients/update-folders.ts'
@@ -34,6 +37,11 @@ type Safety<Own extends string = string> = Pick<
 
 export type EtcdRunbook<Variables = never> = Safety & Omit<Runbook<Variables>, 'includes'>
 
+type EtcdSteps = {
+  /** Asks, and restarts the running members one at a time. The default is `run.members`. @throws as `rolling` */
+  restartEtcd: (members?: Host[]) => Promise<void>
+}
+
 export const GUARDS_STEP = 'Check that the run can start'
 
 /** Defines a runbook. It runs if its file is the script that was started, and not if another runbook imports it. */
@@ -42,7 +50,7 @@ export const runbook = <Declared extends string = never, Variables = never>(
   definition: Omit<Definition<Declared>, 'includes' | 'summary' | 'examples'> &
     Partial<Pick<Definition, 'summary' | 'examples'>> &
     Safety<NoInfer<Name<Declared>>>,
-  script: (run: Run<NoInfer<Name<Declared>>>, variables?: Variables) => Promise<unknown>,
+  script: (run: Run<NoInfer<Name<Declared>>> & EtcdSteps, variables?: Variables) => Promise<unknown>,
 ): EtcdRunbook<Variables> => {
   if (!url || typeof definition?.title !== 'string' || typeof script !== 'function')
     throw new TypeError('runbook() needs three arguments, and a title in the second: see docs/own-runbook.md')
@@ -79,15 +87,26 @@ export const runbook = <Declared extends string = never, Variables = never>(
       run.atEnd(updateClientCredentials)
       run.atEnd(backUpPki)
     }
-    return script(run, variables)
+    return script(
+      Object.assign(run, { restartEtcd: (members = run.members) => restartEtcd(run, members) }),
+      variables,
+    )
   }
 
+  const own = {
+    ownFile: file,
+    checkScript: plainRestart,
+    // The refusals of `restartEtcd` name this option.
+    extraCommonOptions: definition.readOnly
+      ? definition.extraCommonOptions
+      : [...new Set(['allow-downtime', ...(definition.extraCommonOptions ?? [])])],
+  }
   const defined = {
     summary: definition.title,
     examples: [],
     ...definition,
     name,
-    ownFile: isShipped ? undefined : file,
+    ...(!isShipped && own),
     exceptions,
     number: name.match(/^\d+/)?.[0] ?? '',
     script: guarded,

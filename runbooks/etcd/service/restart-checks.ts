@@ -1,6 +1,8 @@
 import {
   type Details,
   firstFailure,
+  NOT_SET_UP,
+  PERMANENT,
   type Problem,
   refused,
   runbookCommand,
@@ -107,6 +109,7 @@ const tooFewOthers = async (member: Member, allowDowntime: boolean, doing: strin
       : [unlisted.length > 0 && [UPDATE_INVENTORY, 'Otherwise:'], STATUS]
   return refused(`${doing}: ${causes.filter(Boolean).join(', and ')}.`, {
     state: `${member.name} is unchanged`,
+    kind: size <= 2 && cluster.members.length <= 2 ? PERMANENT : undefined,
     next: down[0] ? [`bring ${down[0].name} back first. To see why it is down:`, STATUS] : otherwise,
   })
 }
@@ -123,7 +126,11 @@ export const corruptPeer = async (state: ClusterState): Promise<Problem | undefi
   })
 }
 
-const notRestarting = ({ name, address }: Host, reason: string, details: Details): Problem =>
+const notRestarting = (
+  { name, address }: Host,
+  reason: string,
+  details: Details & { kind?: string },
+): Problem =>
   refused(`Not restarting ${name}: ${reason}.`, {
     host: `${name} (${address})`,
     state: `${name} is unchanged`,
@@ -145,6 +152,7 @@ const missingBinary = (member: Member) => {
   // A package is installed as a part of the restart.
   if (member.isInstalled || install.from === 'package') return
   return notRestarting(member, `etcd ${etcd.version} is not installed on it`, {
+    kind: NOT_SET_UP,
     next: runbookCommand('01-install'),
   })
 }

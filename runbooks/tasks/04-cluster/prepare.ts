@@ -25,13 +25,15 @@ export async function checkAndPrepare(run: Run<'plaintext' | 'new-cluster' | 're
 
 /** Step by step, 04 comes before 05, and 00 is optional. But both must come before the first start. */
 async function ensureCertificatesAndFirewall(run: Run<'plaintext'>) {
-  if (run.isIncluded || run.options.own.has('plaintext')) return
-  if (!(await missingCertificates(await inspectMembers(run.members)))) return
-  await run.prepare(pki)
+  if (run.isIncluded) return
+  const needsCertificates =
+    !run.options.own.has('plaintext') && (await missingCertificates(await inspectMembers(run.members)))
+  if (needsCertificates) await run.prepare(pki)
   if ((await hostsWhere(run.hosts, lacksNamesOrFirewall)).length) {
     await run.report(notice('The hosts lack their names or firewall rules, so 00-preflight runs first.'))
     await run.include(preflight)
   }
+  if (!needsCertificates) return
   await run.report(notice('The new cluster has no certificates yet, so 05-pki runs first.'))
   await run.include(pki)
 }

@@ -32,7 +32,10 @@ export async function checkCapacity({ cluster, members, check }: Run, replaced?:
 }
 
 /** No client loses its last endpoint with the `leaving` hosts, and PostgreSQL is not demoted. */
-export async function checkClients({ cluster, options, check }: Run<'clients-updated'>, leaving: Host[]) {
+export async function checkClients(
+  { cluster, options, check, checkRealRun }: Run<'clients-updated'>,
+  leaving: Host[],
+) {
   const isUpdated = options.own.has('clients-updated')
   const state = await inspect(cluster)
   await check(
@@ -41,5 +44,5 @@ export async function checkClients({ cluster, options, check }: Run<'clients-upd
     !isUpdated && leaving.map(host => unseenClients(state, host)),
   )
   if (unlistedMembers(state).some(entry => votes(state, entry)))
-    await check('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
+    await checkRealRun('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
 }

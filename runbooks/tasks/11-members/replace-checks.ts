@@ -94,7 +94,10 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
   )
   await checkCapacity(run, await hostsWhere(members, async member => !(await canResumeJoin(member))))
   if (members.some(({ status }) => status?.isLearner === false))
-    await check('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
+    await run.checkRealRun(
+      'Check that clients tolerate a removal',
+      demotionRisk(state, options.allowDowntime),
+    )
 }
 
 /** The other members could not remove these members, add them again, and give them all keys. */

@@ -44,15 +44,20 @@ const socketProblems = async (member: Member) =>
     refused(`${member.name}: ${message}`, details),
   )
 
-/** A dry run restarts no member, so it only warns of what needs --allow-downtime. */
+/** Another blocker can end a dry run before the steps that need --allow-downtime. */
 const downtimeWarnings = async (state: ClusterState) => {
   const risk = await demotionRisk(state, false)
   return [
     state.members.length <= 2 &&
       warning('A cluster of one or two members does not serve during a restart', {
+        state: 'the real run would be refused',
         next: 'to accept the interruption, add --allow-downtime',
       }),
-    risk && warning(risk.message, risk.details),
+    risk &&
+      warning(risk.message, {
+        ...risk.details,
+        state: risk.level === 'fail' ? 'the real run would be refused' : undefined,
+      }),
   ]
 }
 

@@ -204,14 +204,14 @@ export const differsFromInventory = (state: ClusterState): Problems => {
 
 /** The question comes before 01-install, which can replace programs that the old unit starts. */
 export async function confirmAdoption(run: Run, resourcesOf: ResourcesOf) {
-  const { cluster, options, check, agree } = run
+  const { cluster, options, agree } = run
   const state = await inspect(cluster)
   const remaining = leaderLast(
     state.members.filter(member => !isAdopted(member) || member.hasUnverifiedChange),
   )
-  if (!remaining.length || options.dryRun) return
+  if (!remaining.length) return
   await reportDiagnosis(run)
-  await check('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
+  await run.checkRealRun('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
   await showDrift(run, remaining, resourcesOf)
   await agree(`Each member restarts once. Adopt ${names(remaining)}, one at a time?`)
 }

@@ -26,6 +26,7 @@ export const planOf = async (
   const unexpected = w.events.filter(
     event =>
       ['script', 'mutation', 'output', 'progress'].includes(event.event) ||
+      (event.event === 'warning' && event.message.includes('would be refused')) ||
       (event.event === 'note' && event.message.includes('remaining commands depend on')),
   )
   assert.deepEqual(unexpected, [])

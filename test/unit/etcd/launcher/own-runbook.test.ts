@@ -102,3 +102,15 @@ test('other output erases the progress line, which waits for the end of a spinne
   draw(['step'])
   assert.equal(screen, 'step\r\x1b[Jecho\nstep\r\x1b[Jspin\r\x1b[K  \rstep')
 })
+
+test('every dry run warns that host.$ runs, before the script starts', needs('root'), t => {
+  assert.match(run(t, "echo('first line')").all, /dry run still runs host\.\$.*first line/s)
+})
+
+test('a refused dry run speaks of the real run, and counts nothing as changed', needs('root'), t => {
+  const body =
+    "await change('Wait', [host], () => host.change`true`); await host.$`false && systemctl stop etcd`"
+  const { status, stdout } = run(t, body, '--dry-run --json')
+  assert.equal(status, 5)
+  assert.match(stdout, /the real run would be refused.*"exit":5,"changed":0,.*"wouldChange":1/s)
+})

@@ -145,7 +145,7 @@ test('a dry run continues after a refusal only if earlier changes may be the cau
   await w.run([change, refusal, change], ['--dry-run'])
   assert.deepEqual(
     [titles(w, 'would-change').length, messages(w), w.scripts],
-    [2, ['this is checked again after the changes above: not installed'], []],
+    [2, ['The real run would be refused, unless its earlier steps fix this:\nnot installed'], []],
   )
   await assert.rejects(w.run([refusal, change], ['--dry-run']), { exit: 5 })
 })
@@ -280,8 +280,12 @@ test('warnings and notices show all their details, and another cause is shown ag
 
 test('a dry run shows why a restart would be refused', async () => {
   const w = await deployed()
-  await w.run(deploy('new', { blocked: () => refused('No', { because: 'b' }) }), ['--dry-run'])
-  assert.ok(messages(w).includes('it would be refused now: No\nbecause: b\nstate: nothing was changed'))
+  for (const hook of ['blocked', 'harm']) {
+    w.events.length = 0
+    const preview = w.run(deploy('new', { [hook]: () => refused('No', { next: 'pause' }) }), ['--dry-run'])
+    await assert.rejects(preview, { exit: 5, message: 'No', details: { next: 'pause', state: undefined } })
+    assert.match(JSON.stringify(w.events), /\+value: new/)
+  }
 })
 
 test('waitFor repeats a failing check, and does not wait for a warning', async () => {

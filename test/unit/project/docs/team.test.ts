@@ -5,14 +5,16 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { launcher } from '../../../../runbooks/etcd/launcher/command-name.ts'
 import { ROOT } from '../../../lab/paths.ts'
+import { restarted } from '../../runbooks/promises/fixture.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { simulate } from '../../simulation/simulation.ts'
+import { started } from '../../simulation/started.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { textOf } from './files.ts'
 
 const page = textOf('docs/team.md')
 
-const [smallest, settings, journal, , imports] = [
+const [restart, smallest, settings, journal, , imports] = [
   ...textOf('docs/own-runbook.md').matchAll(/^```(?:ts|ini)\n(.*?)^```/gms),
 ].map(([, block]) => block)
 
@@ -39,12 +41,34 @@ test('the smallest runbook has help', () => {
   assert.match(String(help), /^Usage: .*\nTrim\.\n\nOptions:/)
 })
 
+test('the restart on the first screen of the guide works', async () => {
+  assert.match(textOf('docs/own-runbook.md').split('\n', 20).join(), /restartEtcd/)
+  writeFileSync(join(infra, 'restart.mts'), restart!.replace('./etcd/', `${ROOT}runbooks/etcd/`))
+  const w = await started()
+  await w.run((await import(join(infra, 'restart.mts'))).default)
+  assert.equal(restarted(w).length, 3)
+})
+
+test("a script with zx's globals passes the type check", () => {
+  const folder = temporaryFolder()
+  symlinkSync(`${ROOT}node_modules`, join(folder, 'node_modules'))
+  writeFileSync(
+    join(folder, 'own.mts'),
+    'cd(argv.dir); echo(await retry(2, () => $`id`), await fs.readJson("a")); export {}',
+  )
+  writeFileSync(
+    join(folder, 'tsconfig.json'),
+    JSON.stringify({ extends: `${ROOT}tsconfig.json`, include: ['own.mts'] }),
+  )
+  execFileSync(`${ROOT}node_modules/.bin/tsc`, { cwd: folder, encoding: 'utf8' })
+})
+
 test("a printed command finds the operator's own runbook", t => {
   const before = process.cwd()
   t.after(() => process.chdir(before))
   process.chdir(infra)
-  const started = { env: { PATH: `${ROOT}bin` }, argv: ['node', `${ROOT}bin/zx`] }
-  assert.deepEqual(launcher('20-journal', started), ['zx', 'runbooks/20-journal.ts'])
+  const call = { env: { PATH: `${ROOT}bin` }, argv: ['node', `${ROOT}bin/zx`] }
+  assert.deepEqual(launcher('20-journal', call), ['zx', 'runbooks/20-journal.ts'])
 })
 
 test('git ignores the archives for install.from: push', () => {

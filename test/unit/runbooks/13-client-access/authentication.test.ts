@@ -88,10 +88,12 @@ test('kube-apiserver gets its folder first, then Patroni pauses, and the other c
   }
 })
 
+const advisesPause = ({ exit, details }: Problem) =>
+  exit === 5 && JSON.stringify(details.next).includes('patronictl pause --wait')
+
 test('a dry run shows that Patroni must pause', async () => {
-  const { w, printed } = await siteWith(patroni())
-  await w.run(access, ['--dry-run'])
-  assert.match(printed(), /patronictl pause --wait/)
+  const { w } = await siteWith(patroni())
+  await assert.rejects(w.run(access, ['--dry-run']), advisesPause)
 })
 
 test('authentication stays off when the keys cannot be listed', async () => {
@@ -158,8 +160,7 @@ test('members restart under an old Patroni only without authentication, in a pau
   etcd.on = true
   await assert.rejects(roll(['--yes']), { exit: 5, message: /^Patroni 3.0.2 .* can demote/ })
   printed()
-  await roll(['--dry-run'])
-  assert.match(printed(), /patronictl pause --wait/)
+  await assert.rejects(roll(['--dry-run']), advisesPause)
   assert.ok(await roll([], true))
   assert.match(printed(), /can demote/)
   scan.keys = patroni({ pause: true })

@@ -57,7 +57,7 @@ test('the list has the refusals of the later steps, before anything changes', as
 
 test('the dry run for one member names --allow-downtime', async () => {
   const w = unmanaged(n => ({ ...DEBIAN(n), size: 1 }))
-  await w.run(adopt, ['--dry-run'])
+  await assert.rejects(w.run(adopt, ['--dry-run']), { exit: 5 })
   assert.match(JSON.stringify(w.events), /add --allow-downtime/)
 })
 
