@@ -125,13 +125,17 @@ const readReachable = async (cluster: Cluster, now: Date): Promise<Reading> => {
   })
 }
 
-/** After quorum is lost, a member reports its leader for up to two election timeouts. The failed requests take that time. */
+/**
+ * Reads again if quorum was lost or regained during the read. After a loss, a member reports its leader for up to two
+ * election timeouts. The failed requests take that time.
+ */
 const readSettled = async (cluster: Cluster, now: Date): Promise<Reading> => {
   const reading = await readReachable(cluster, now)
   const { members } = reading
-  if (members.some(isServing) || !members.some(({ host }) => host.status)) return reading
+  if (members.some(isServing) === members.some(({ host }) => host.status)) return reading
   cluster.facts.clear()
-  const hasChanged = serving(await inspect(cluster)).length !== serving(reading.state).length
+  const state = await inspect(cluster).catch(() => reading.state)
+  const hasChanged = serving(state).length !== serving(reading.state).length
   return hasChanged ? readReachable(cluster, now) : reading
 }
 

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MANAGED } from '../../../../../lib/resources/files.ts'
+import { readStatus } from '../../../../../runbooks/etcd/health/status/status.ts'
 import { backupScript, configFile, pair, unitFile } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
-import { config, DOWN, demo, entry, type Hosts, onAllMembers, statusWith } from './fixture.ts'
+import { fakeCluster } from '../../../simulation/fake-hosts.ts'
+import { answerer, config, DOWN, demo, entry, type Hosts, NOW, onAllMembers, statusWith } from './fixture.ts'
 
 const STALLED = { outputs: { probe_commit: 'stalled' } }
 const UNASKED = { outputs: { probe_commit: 'unknown', etcdctl_error: 'Error: context deadline exceeded' } }
@@ -105,4 +107,20 @@ test('deleted settings are written before a copy is replaced, and not on that co
   const [copy, settings] = await urgent({ etcd2: WITHOUT_SETTINGS, etcd3 })
   assert.match(copy!, /--limit etcd2\n.*\n.*--replace etcd3$/)
   assert.match(settings!, /--limit etcd2$/)
+})
+
+test('status reads again if the members elect a leader during its first read', async () => {
+  const units = { 'etcd.service': { ActiveState: 'inactive' } }
+  const copy = { ...DOWN, units, outputs: { log_header: '08 01 10 d5 05 1a 04 08 01 10 07' } }
+  const asked = new Set<string>()
+  const cluster = await fakeCluster(demo, host => query => {
+    const isFirst = query.includes('member_status') && !asked.has(host.name)
+    if (isFirst) asked.add(host.name)
+    const answer = answerer(
+      host,
+      host.name === 'etcd3' ? copy : { status: { leaderId: isFirst ? '0' : '1' } },
+    )
+    return answer instanceof Function ? answer(query) : undefined
+  })
+  assert.equal((await readStatus(cluster, undefined, NOW)).findings[0]?.kind, 'copied-data')
 })
