@@ -2,9 +2,9 @@ import { listOption, type Problem, refused, runbookCommand } from '../../../lib/
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import { listed, names } from '../../../lib/util/text.ts'
-import { pair, UNIT } from '../inventory/paths.ts'
+import { UNIT } from '../inventory/paths.ts'
 import { distinctVoters } from './identity.ts'
-import { lostSettingsFile } from './lost-settings.ts'
+import { lostCertificate, lostSettingsFile } from './lost-settings.ts'
 import { copiedEntry, hasPeerEndpoint, peerEndpoint } from './member-list.ts'
 import { type ClusterState, type Member, quorum, serving } from './state.ts'
 
@@ -16,13 +16,6 @@ const originalOf = (copy: Member): Member | undefined =>
 
 const withSameId = (members: Member[]): Member[] =>
   members.filter(one => one.id && members.some(other => other !== one && other.id === one.id))
-
-const lostCertificate = async (member: Member): Promise<boolean> => {
-  const used = [pair('server'), pair('peer')].filter(({ certificate }) =>
-    Object.values(member.settings ?? {}).includes(certificate),
-  )
-  return (await Promise.all(used.map(({ certificate }) => member.text(certificate)))).includes(undefined)
-}
 
 /** The hosts with copied data, and their originals. While both run, each seems to have many other faults. */
 export const sharingAnId = ({ members, lists }: ClusterState): Member[] =>

@@ -1,4 +1,4 @@
-import { backupScript, configFile, environmentFile, unitFile } from '../inventory/paths.ts'
+import { backupScript, configFile, environmentFile, pair, unitFile } from '../inventory/paths.ts'
 import type { Member } from './state.ts'
 
 /** The file with the settings of a member that has run, if it was deleted. 04-cluster writes it again. */
@@ -10,4 +10,12 @@ export const lostSettingsFile = async (member: Member): Promise<string | undefin
   return [configFile, environmentFile].find(
     path => settingsTexts[path] === undefined && settingsTexts[unitFile]!.includes(path),
   )
+}
+
+/** Whether the settings name a certificate that was deleted. 05-pki installs it again. */
+export const lostCertificate = async (member: Member): Promise<boolean> => {
+  const used = [pair('server'), pair('peer')].filter(({ certificate }) =>
+    Object.values(member.settings ?? {}).includes(certificate),
+  )
+  return (await Promise.all(used.map(({ certificate }) => member.text(certificate)))).includes(undefined)
 }

@@ -7,6 +7,7 @@ import { isAheadOf } from '../../../../runbooks/etcd/cluster/data-comparison.ts'
 import { dataParentDirectory } from '../../../../runbooks/etcd/cluster/directories.ts'
 import { differentHistories } from '../../../../runbooks/etcd/cluster/histories.ts'
 import { uncoveredAddress } from '../../../../runbooks/etcd/cluster/identity.ts'
+import { lostCertificate } from '../../../../runbooks/etcd/cluster/lost-settings.ts'
 import { storedEntry } from '../../../../runbooks/etcd/cluster/member-status.ts'
 import { type Member, startupTask } from '../../../../runbooks/etcd/cluster/state.ts'
 import { explainEtcdctl } from '../../../../runbooks/etcd/health/etcdctl-faults.ts'
@@ -57,6 +58,7 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   directory('/srv/private')(member),
   dataParentDirectory('/srv/shared')(member),
   startupTask(member),
+  lostCertificate(member),
   storedEntry(member, '1'),
   installedEtcd(member),
   uncoveredAddress(like(member, { peerAddress: '10.0.1.11' }), []),
