@@ -117,8 +117,8 @@ export const showDrift = async (
     host,
     changes: await compare(host, await resourcesOf(host)),
   }))
-  emit({ event: 'plan', changes: describe(drift).notes })
   await losses.show(drift)
+  emit({ event: 'plan', changes: describe(drift).notes })
 }
 
 /** Changes all these hosts at the same time. */
