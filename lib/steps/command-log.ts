@@ -30,6 +30,9 @@ export const commandLog = (emit: Emit) => {
     /** The `checkScript` of the running runbook. */
     checkScript: undefined as ScriptCheck | undefined,
 
+    /** The first refusal of `checkScript`. The run ends with it, even if the runbook catches it. */
+    refusal: undefined as Problem | undefined,
+
     /** Whether the running step only lists its commands, in a dry run. */
     isPlan: () => current?.isPlan === true,
 

@@ -53,7 +53,7 @@ export const plainRestart: ScriptCheck = (host, script, changing) => {
       : 'host.$ must only read, because it also runs in a dry run',
     state: 'this command did not run',
     next: [
-      'to restart one member at a time, write this line in `async run => { … }`:',
+      'start your function with `async run => {`. To restart one member at a time, replace the whole loop or step with:',
       paste('await run.restartEtcd()'),
       'To reboot the machines:',
       runbookCommand('18-reboot'),

@@ -104,3 +104,25 @@ test('restartEtcd keeps quorum, and its runbook accepts the option that a refusa
   await assert.rejects(w.run(roll, ['--allow-downtime']), { exit: 5, message: /etcd3 is down/ })
   assert.deepEqual(restarted(w), [])
 })
+
+for (const [slip, script] of Object.entries<Script>({
+  'in the work of a change': run => run.change('Roll', run.members, () => run.restartEtcd()),
+  'for each member at the same time': run => Promise.all(run.members.map(one => run.restartEtcd([one]))),
+}))
+  test(`restartEtcd ${slip} is refused before the first restart`, async () => {
+    const w = await started()
+    await assert.rejects(w.run(own(script)), { exit: 5, message: /during another step/ })
+    assert.deepEqual(restarted(w), [])
+  })
+
+test('restartEtcd is refused in a runbook that has no lock and no guards', async () => {
+  const w = await started()
+  await assert.rejects(w.run({ ...roll, readOnly: true }), { exit: 5, message: /readOnly/ })
+  assert.deepEqual(restarted(w), [])
+})
+
+test('a runbook that catches the refused restart does not succeed', async () => {
+  const w = await started()
+  const catching = own(({ members }) => Promise.allSettled(members.map(one => one.$`systemctl restart etcd`)))
+  await assert.rejects(w.run(catching), { exit: 5, message: /would stop etcd/ })
+})
