@@ -49,6 +49,9 @@ export const trackProgress = (emit: Emit, dryRun = false) => {
     failedStep: () => failedStep,
     /** Whether the running runbook has changed anything. */
     hasChanged: (): boolean => totals.changed > stack.at(-1)!.changedBefore,
+    /** Whether the steps of this runbook, such as `05-pki`, have changed anything in this run. */
+    hasChangesIn: (name: string): boolean =>
+      [...counts].some(([one, { changed }]) => one.name === name && changed > 0),
 
     /** The steps of `work` belong to this runbook. */
     inRunbook: async (runbook: Heading, work: () => Promise<void>): Promise<void> => {

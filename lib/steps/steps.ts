@@ -1,6 +1,7 @@
 import type { Interrupts } from '../cli/interrupts.ts'
 import type { Options } from '../cli/options.ts'
 import type { Prompter } from '../cli/prompts.ts'
+import { adviceLines } from '../errors/advice.ts'
 import { EXIT } from '../errors/exit-codes.ts'
 import {
   allProblems,
@@ -66,10 +67,18 @@ export const createSteps = (
   let lastChange = 'the first checks'
   const log = commandLog(emit)
 
+  /** Whether the only advice is a runbook that this dry run has already planned. */
+  const isFixPlanned = ({ details }: Problem) => {
+    const [only, ...more] = adviceLines(details.next)
+    return (
+      only && !more.length && 'runbook' in only && !only.args.length && progress.hasChangesIn(only.runbook)
+    )
+  }
+
   /** In a dry run, a problem may exist only because earlier changes were not made. Then the dry run continues. */
   const excuse = (error: unknown): boolean => {
     if (!dryRun || !progress.totals.changed || !(error instanceof Problem) || stopsDryRun(error)) return false
-    if (error.exit === EXIT.refused && error.kind !== NOT_SET_UP)
+    if (error.exit === EXIT.refused && error.kind !== NOT_SET_UP && !isFixPlanned(error))
       emit({ event: 'warning', ...remarkOf(mayBeRefused(error)) })
     else emit({ event: 'note', message: `this is checked again after the changes above: ${error.message}` })
     return true

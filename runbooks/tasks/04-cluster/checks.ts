@@ -1,5 +1,5 @@
 import { runbookCommand } from '../../../lib/errors/advice.ts'
-import { firstFailure, PERMANENT, refused } from '../../../lib/errors/problem.ts'
+import { firstFailure, NOT_SET_UP, PERMANENT, refused } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
@@ -36,7 +36,7 @@ export async function checkMembers(run: Run<'new-cluster'>) {
     firstFailure(
       members.map(dataWithoutSettings),
       members.map(mustBeReplaced),
-      emptyMembers(state, members, options.own.has('new-cluster')),
+      emptyMembers(run, state, members),
       !options.own.has('new-cluster') && uncheckedBackups(state),
       members.map(notReady),
       partialBootstrap(state, members),
@@ -64,11 +64,13 @@ export async function checkSettings(run: Run<'plaintext'>) {
 }
 
 /** Members have lost their data. --new-cluster overrides this only if no member has any data. */
-async function emptyMembers(state: ClusterState, members: Member[], newCluster: boolean) {
+async function emptyMembers({ name, options }: Run<'new-cluster'>, state: ClusterState, members: Member[]) {
   const loss = await lostData(state, members)
+  if (!loss) return
   // Earlier steps of 11-members give them data from the serving members.
-  if (!loss || (await hasQuorum(state))) return loss
-  if (newCluster && isAllEmpty(state)) return
+  if (await hasQuorum(state))
+    return name === '11-members' ? refused(loss.message, { ...loss.details, kind: NOT_SET_UP }) : loss
+  if (options.own.has('new-cluster') && isAllEmpty(state)) return
   return refused(loss.message, {
     ...loss.details,
     kind: PERMANENT,

@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Problem } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
 import pki from '../../../runbooks/05-pki.ts'
+import members from '../../../runbooks/11-members.ts'
 import { adviceText } from '../simulation/advice.ts'
+import { planOf } from '../simulation/plan.ts'
 import { simulate } from '../simulation/simulation.ts'
-import { CHAIN, PLAINTEXT, withConfig } from '../simulation/started.ts'
+import { CHAIN, PLAINTEXT, started, withConfig } from '../simulation/started.ts'
 import { edited, emptyHosts } from './promises/fixture.ts'
 
 const otherChange = {
@@ -44,3 +46,31 @@ for (const [order, before, words] of [
     assert.match(w.log.at(-1)!, /\/etc\/hosts/)
     assert.doesNotMatch(w.log.join(), /systemctl start etcd/)
   })
+
+test('a dry run of 11-members foresees no refusal for the empty member that it adds', async () => {
+  const w = await started()
+  w.wipe('etcd3')
+  const only04 = {
+    ...members,
+    script: async run => {
+      await otherChange.script(run)
+      await run.include(cluster)
+    },
+  } as Runbook
+  await planOf(w, () => w.run(only04, ['--dry-run']))
+})
+
+test('a dry run foresees no refusal that advises only a runbook whose changes it has planned', async () => {
+  const w = await started()
+  const checking = {
+    script: async run => {
+      await run.include({ ...otherChange, name: '00-preflight' })
+      await run.check('Firewall', refused('no rules', { next: runbookCommand('00-preflight') }))
+      await run.check('Certificates', refused('no certificate', { next: runbookCommand('05-pki') }))
+    },
+  } as Runbook
+  w.events.length = 0
+  await w.run(checking, ['--dry-run'])
+  const warnings = w.events.flatMap(one => (one.event === 'warning' ? one.message.split('\n')[1] : []))
+  assert.deepEqual(warnings, ['no certificate'])
+})
