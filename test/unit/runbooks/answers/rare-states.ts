@@ -58,7 +58,7 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   directory('/srv/private')(member),
   dataParentDirectory('/srv/shared')(member),
   startupTask(member),
-  lostCertificate(member),
+  lostCertificate(like(member, { settings: { 'cert-file': '/etc/etcd/ssl/server/tls.crt' } })),
   storedEntry(member, '1'),
   installedEtcd(member),
   uncoveredAddress(like(member, { peerAddress: '10.0.1.11' }), []),
