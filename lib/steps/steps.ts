@@ -67,8 +67,10 @@ export const createSteps = (
   let lastChange = 'the first checks'
   const log = commandLog(emit)
 
-  /** Whether the only advice is a runbook that this dry run has already planned. */
-  const isFixPlanned = ({ details }: Problem) => {
+  /** Whether the changes that this dry run has planned remove the problem, for example because they are its only advice. */
+  const isFixPlanned = ({ kind, details }: Problem) => {
+    if (kind === PERMANENT) return false
+    if (kind === NOT_SET_UP) return progress.totals.changed > 0
     const [only, ...more] = adviceLines(details.next)
     return (
       only && !more.length && 'runbook' in only && !only.args.length && progress.hasChangesIn(only.runbook)
@@ -78,7 +80,7 @@ export const createSteps = (
   /** In a dry run, a problem may exist only because earlier changes were not made. Then the dry run continues. */
   const excuse = (error: unknown): boolean => {
     if (!dryRun || !progress.totals.changed || !(error instanceof Problem) || stopsDryRun(error)) return false
-    if (error.exit === EXIT.refused && error.kind !== NOT_SET_UP && !isFixPlanned(error))
+    if (error.exit === EXIT.refused && !isFixPlanned(error))
       emit({ event: 'warning', ...remarkOf(mayBeRefused(error)) })
     else emit({ event: 'note', message: `this is checked again after the changes above: ${error.message}` })
     return true
@@ -274,6 +276,18 @@ export const createSteps = (
     /** Names what changes take away, for a runbook that asks before the step. */
     losses: trackLosses(report, question => ask(question, prompts.agree)),
   }
-  return { forRunbooks, step, mutate, excuse, foresee, endPreview, options, emit, progress, log }
+  return {
+    forRunbooks,
+    step,
+    mutate,
+    excuse,
+    isFixPlanned,
+    foresee,
+    endPreview,
+    options,
+    emit,
+    progress,
+    log,
+  }
 }
 export type Steps = ReturnType<typeof createSteps>

@@ -5,6 +5,7 @@ import type { Runbook } from '../../../lib/steps/run.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
 import pki from '../../../runbooks/05-pki.ts'
 import members from '../../../runbooks/11-members.ts'
+import { etcdService } from '../../../runbooks/etcd/service/restart.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { planOf } from '../simulation/plan.ts'
 import { simulate } from '../simulation/simulation.ts'
@@ -65,7 +66,10 @@ test('a dry run foresees no refusal that advises only a runbook whose changes it
   const checking = {
     script: async run => {
       await run.include({ ...otherChange, name: '00-preflight' })
-      await run.check('Firewall', refused('no rules', { next: runbookCommand('00-preflight') }))
+      const blocked = () => refused('no rules', { next: runbookCommand('00-preflight') })
+      await run.check('Firewall', blocked())
+      const service = { ...etcdService(run), blocked }
+      await run.rolling('Restart', run.members, () => [], service, { mustRestart: run.members })
       await run.check('Certificates', refused('no certificate', { next: runbookCommand('05-pki') }))
     },
   } as Runbook
