@@ -6,9 +6,9 @@ import { names } from '../../../lib/util/text.ts'
 
 // Catches a slip in an own runbook. It is not a sandbox: a shell variable or a script on the host hides a command.
 
-/** What can precede a program: a keyword, a variable, or a wrapper with its options. */
+/** What can precede a program: a keyword, a variable, or a wrapper with its options, its user or its lock file. */
 const PREFIX =
-  /^(if|then|elif|else|while|until|do|[!{]|\w+=.*|(.*\/)?(sudo|env|exec|time|nice|nohup|setsid|timeout|systemd-run|xargs)|-.*|\d+[sm]?|root)$/
+  /^(if|then|elif|else|while|until|do|[!{]|\w+=.*|(.*\/)?(sudo|env|exec|time|nice|nohup|setsid|timeout|systemd-run|xargs)|-.*|\d+[sm]?|root|etcd|.*lock)$/
 
 const STOP = '(stop|kill|freeze|force-reload|[a-z-]*restart)'
 const ETCD = String.raw`etcd(\.service|\.?\*)?`
@@ -21,6 +21,7 @@ const STOPPING = [
   `(service |invoke-rc.d )?etcd ${STOP} `,
   '(pkill|killall) (?!-0 )(.*[ /])?etcd ',
   `(systemctl (-\\S+ )*)?${POWER} `,
+  `systemctl (start|isolate) ${POWER}.target `,
   'shutdown (?!-c |-k |--show )',
   '(tel)?init [06] ',
 ].map(pattern => new RegExp(`^${pattern}`))
@@ -33,7 +34,7 @@ export const stopsEtcd = (script: string): boolean =>
   simpleCommands(script).some((words, _, all) => {
     const [path = '', ...rest] = words.slice(words.findIndex(word => !PREFIX.test(word)))
     const program = basename(path)
-    if (/^(ba|da)?sh$/.test(program)) return rest.some(stopsEtcd)
+    if (/^((ba|da)?sh|su|eval)$/.test(program)) return rest.some(stopsEtcd)
     if (program === 'kill') return rest[0] !== '-0' && all.some(printsPidOfEtcd)
     return STOPPING.some(pattern => pattern.test(`${[program, ...rest].join(' ')} `))
   })

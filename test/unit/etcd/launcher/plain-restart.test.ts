@@ -31,6 +31,11 @@ test('the usual ways to stop etcd or its machine are detected', () => {
     (sleep 2; /sbin/reboot) &
     systemd-run --on-active=2 systemctl poweroff
     shutdown -r +1
+    su -c 'systemctl restart etcd'
+    eval 'systemctl stop etcd'
+    flock /run/roll.lock systemctl restart etcd
+    sudo -u etcd pkill etcd
+    systemctl start reboot.target
     init 6`)
   assert.deepEqual(
     [...commands, 'true\nsystemctl \\\n stop etcd'].filter(one => !stopsEtcd(one)),
