@@ -12,10 +12,12 @@ export const lostSettingsFile = async (member: Member): Promise<string | undefin
   )
 }
 
-/** Whether the settings name a certificate that was deleted. 05-pki installs it again. */
+/** The managed certificates that the member's settings name. */
+export const certificatesInSettings = ({ settings = {} }: Member) =>
+  (['server', 'peer'] as const).filter(name => Object.values(settings).includes(pair(name).certificate))
+
+/** Whether one of them was deleted. 05-pki installs it again. */
 export const lostCertificate = async (member: Member): Promise<boolean> => {
-  const used = [pair('server'), pair('peer')].filter(({ certificate }) =>
-    Object.values(member.settings ?? {}).includes(certificate),
-  )
-  return (await Promise.all(used.map(({ certificate }) => member.text(certificate)))).includes(undefined)
+  const texts = certificatesInSettings(member).map(name => member.text(pair(name).certificate))
+  return (await Promise.all(texts)).includes(undefined)
 }

@@ -2,8 +2,8 @@ import { type Advice, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { count, listed } from '../../../../lib/util/text.ts'
+import { certificatesInSettings } from '../../cluster/lost-settings.ts'
 import type { Member } from '../../cluster/state.ts'
-import { pair } from '../../inventory/paths.ts'
 import { hasProvidedCertificates, isExternalCa } from '../../pki/ca.ts'
 import { daysLeft, inspectCertificate, readableCertificates } from '../../pki/certificate.ts'
 import { installedCertificates } from '../../pki/host-certificates.ts'
@@ -56,11 +56,7 @@ export const howToRenew = ({ cluster }: Host, name: string): Advice => {
 
 /** The settings name a certificate that was deleted. A running etcd reads it again for each connection. */
 export function* deletedCertificates({ host, certificates }: HostCertificates<Member>): Findings {
-  const deleted = (['server', 'peer'] as const).filter(
-    name =>
-      Object.values(host.settings ?? {}).includes(pair(name).certificate) &&
-      !certificates.some(one => one.name === name),
-  )
+  const deleted = certificatesInSettings(host).filter(name => !certificates.some(one => one.name === name))
   if (deleted.length)
     yield fail('deleted-certificate', `${host.name} has no ${deleted.join(' and no ')} certificate`, [
       'install the certificates again:',
