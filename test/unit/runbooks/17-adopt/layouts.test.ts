@@ -131,7 +131,7 @@ test('only a higher limit of open files gets a warning', async () => {
     )
 })
 
-test('the operator is always told to check old jobs', async () =>
+test('an adoption always prints a reminder to check old jobs', async () =>
   assert.match((await inventoryOf(unmanaged())).shown, /check your cron jobs and timers/))
 
 test('data in a home directory or in /tmp moves to the default directory', async () => {
