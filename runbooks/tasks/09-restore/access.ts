@@ -2,7 +2,7 @@ import { notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
 import { clusterHasAuth } from '../../etcd/clients/users.ts'
 
-const OLD_ACCESS = 'The restore also brings back the users, roles and passwords of the restored data'
+const OLD_ACCESS = 'The restore also brings back the users, roles and passwords of its data'
 
 /** For the question of a restore. It is a separate line, because --confirm-cluster and --dry-run do not show the question. */
 export const bringsBackAccess = ({ access, authentication }: Cluster) =>

@@ -56,9 +56,6 @@ export const patroniUse = async (cluster: Cluster): Promise<PatroniUse> => {
 }
 type PatroniUse = 'yes' | 'no' | 'unknown'
 
-const OLD_KEYS =
-  "The restore sets back Patroni's keys, so a lagging replica can become the primary and lose rows."
-
 const ifUsed = (uses: PatroniUse[], sentence: string) => {
   if (uses.includes('yes')) return sentence
   if (uses.includes('unknown')) return `${sentence}. Ignore this if no Patroni uses the cluster`
@@ -77,13 +74,13 @@ export async function confirmRestore(run: RestoreRun, question: string) {
   if (!message) return ask(question)
   // --confirm-cluster and --dry-run do not show the question.
   const next = [
-    `${OLD_KEYS} Note the node with the PostgreSQL primary. On each other node:`,
+    'Otherwise a lagging replica can become the primary and lose rows. Note the node with the PostgreSQL primary. On each other node:',
     command('systemctl stop patroni'),
   ]
   await report(warning(message, { next }))
   await ask(`${question}
 ${message}.
-PostgreSQL becomes read-only until you restart Patroni, if the restored data has authentication on.`)
+With authentication on, PostgreSQL becomes read-only until Patroni restarts.`)
 }
 
 /** The run does not delete the keys itself: without them, a replica that still runs can become the primary. */
@@ -117,7 +114,7 @@ export async function restartPatroni(member: Host, earlierUse: PatroniUse): Prom
   if (!message) return
   return warning(message, {
     next: [
-      `${OLD_KEYS} Patroni may run only on the last primary. On each other node:`,
+      "The restore sets back Patroni's keys, so a lagging replica can become the primary and lose rows. Patroni may run only on the last primary. On each other node:",
       command('systemctl stop patroni'),
       await deleteElectionKeys(member),
       'On the last primary:',

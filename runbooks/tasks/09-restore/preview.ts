@@ -119,11 +119,11 @@ export async function showComparison(
 /** Users, roles and the switch are a part of the data. Only a manifest shows the state in a snapshot. */
 export async function endsAuth({ cluster }: RestoreRun, { manifest }: Snapshot) {
   if (manifest?.authentication || !(wantsAuth(cluster) || (await clusterHasAuth(cluster)))) return
-  const cause =
+  const message =
     manifest?.authentication === false
-      ? 'This snapshot has authentication off'
-      : 'If this snapshot has authentication off'
-  return warning(`${cause}: after the restore, every certificate has full access`, {
+      ? 'This snapshot has authentication off, so every certificate gets full access'
+      : 'If this snapshot has authentication off, every certificate gets full access'
+  return warning(message, {
     next: ['switch it on after the restore:', runbookCommand('13-client-access')],
   })
 }
@@ -149,7 +149,7 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
     now.revision &&
       now.revision === saved.revision &&
       'The revisions are equal. To undo a change, choose an older backup from --snapshot list.',
-    `${names(includedMembers(run))} will be stopped, and start again with the keys of the snapshot.`,
+    `${names(includedMembers(run))} will stop, and start with the keys of the snapshot.`,
     (saved.keys ?? 0) > MANY_KEYS &&
       'Clients get no answer while etcd loads the keys: 30 to 60 s for five million. --rehearse measures that time.',
     run.cluster.restoredPhase && `${schemeSentence(run.cluster)}.`,

@@ -52,7 +52,7 @@ test('the question of a restore names the long start with many keys', async () =
     const w = comparing({})
     w.addBackup('etcd2', snapshotOf(9, { clusterId: '1', revision: 6, keys }))
     await w.restore(['--snapshot', 'latest']).catch(() => {}) // this fixture restores no data
-    assert.match(w.asked.join(), /will be stopped/)
+    assert.match(w.asked.join(), /will stop/)
     assert.equal(/no answer while etcd loads/.test(w.asked.join()), keys > 9)
   }
 })

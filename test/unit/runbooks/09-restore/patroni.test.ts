@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { emitter } from '../../../../lib/output/events.ts'
+import { questionLines } from '../../../../lib/output/screen.ts'
+import { terminal } from '../../../../lib/output/terminal.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { CLIENTS } from '../../etcd/clients/programs.ts'
 import { restorable } from './restorable.ts'
@@ -154,4 +157,18 @@ test('--keep warns about Patroni, although the side that serves has none of its 
   w.machines.get('etcd3')!.runs = false
   await w.restore(['--from-survivor', '--keep', 'etcd3'])
   assert.match(w.asked[0]!, /Stop Patroni on every replica/)
+})
+
+test('the question of a restore fits on 80 × 24 with its warnings about Patroni and access', async () => {
+  const w = withClients()
+  const snapshot = snapshotOf(1)
+  w.addBackup('etcd1', { ...snapshot, manifest: { ...snapshot.manifest, authentication: false } })
+  let text = ''
+  const stream = { write: (part: string) => (text += part), isTTY: true, columns: 80, rows: 24 }
+  w.onAsked(() => w.events.forEach(emitter([terminal({ stream, color: false, rewrites: false })])))
+  await w.restore(['--snapshot', 'latest'])
+  const rows = [...text.match(/.{1,80}/g)!, ...questionLines(`${w.asked[0]}\nType demo to continue: `, 80)]
+  const screen = rows.slice(-24).join('\n')
+  for (const reason of [/authentication off/, /passwords/, /lose\s+rows/, /systemctl stop patroni/])
+    assert.match(screen, reason)
 })

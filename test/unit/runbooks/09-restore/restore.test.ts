@@ -49,7 +49,7 @@ test('all members get the keys of the snapshot in a new cluster, and keep their 
     assert.match(left, /etcd\.before-TIME\/member: old$/m)
     assert.doesNotMatch(left, /restoring|\.restore\/|paused/)
   }
-  assert.match(w.asked.join(), /^The snapshot is demo-etcd1.*etcd1, etcd2, etcd3 will be stopped/s)
+  assert.match(w.asked.join(), /^The snapshot is demo-etcd1.*etcd1, etcd2, etcd3 will stop/s)
 })
 
 test('a restore names only the old data that exists', async () => {
