@@ -12,14 +12,17 @@ all_newer_than_3_4() { # fails if a member does not answer
 
 # `auth status` is a raft entry, and etcd 3.4 crashes on it, also during an upgrade. A read with a certificate that has
 # no user shows the state too.
-auth_state() { # CERTIFICATE KEY: prints `on` or `off`, or fails
+auth_state() { # CERTIFICATE KEY: prints `on`, `off`, or etcdctl's error
   case $(all_newer_than_3_4 && etcdctl auth status 2>/dev/null) in
     'Authentication Status: true'*) echo on ;;
     'Authentication Status: false'*) echo off ;;
     *)
       # The value of the key is discarded, because a client can choose it.
       error=$({ etcdctl --cert="$1" --key="$2" get x --consistency=s >/dev/null; } 2>&1) && echo off && return
-      case $error in *'permission denied'* | *'user name is empty'*) echo on ;; *) return 1 ;; esac
+      case $error in
+        *'permission denied'* | *'user name is empty'*) echo on ;;
+        *) printf '%s\n' "$error" | last_lines 1 ;;
+      esac
       ;;
   esac
 }
@@ -44,14 +47,17 @@ users_and_roles() { # NAME...: prints `users JSON`, `user NAME JSON`, and the sa
 program_keys() { # filters sorted keys and a last line `complete`; prints at most 5000 keys that show a program
   cut -b -300 | awk '
     function show(key) { if (lines < 5000 && !(key in shown)) { shown[key]; lines++; print key } }
-    { last = $0 }
+    { previous = last; last = $0 }
     match($0, /^\/(apisix|registry)\//) || match($0, /\/plugin_metadata\//) { show(substr($0, 1, RSTART + RLENGTH - 1)) }
     !match($0, /\/(config|initialize|leader)$/) { next }
     { prefix = substr($0, 1, RSTART) }
     /config$/ { has_config[prefix] }
     /initialize$/ { show($0); if (prefix in has_config) show(prefix "config") }
     /leader$/ && (prefix "initialize") in shown { show($0) }
-    END { print (last == "complete" && lines < 5000 ? "complete" : "incomplete") }'
+    END {
+      if (last != "complete" && previous ~ /^Error: /) print previous
+      print (last == "complete" && lines < 5000 ? "complete" : "incomplete")
+    }'
 }
 
 patroni_keys() { # NAMESPACES ETCDCTL...: takes one namespace per line
@@ -62,7 +68,7 @@ patroni_keys() { # NAMESPACES ETCDCTL...: takes one namespace per line
       "$@" get --keys-only --prefix "$namespace" </dev/null || { echo incomplete && exit; }
     done
     echo complete
-  } | program_keys
+  } 2>&1 | program_keys
 }
 
 # A client also chooses its values. So this stops after 15 seconds or 8 MB, and cuts each line at 200 kB.
@@ -73,8 +79,8 @@ patroni_values() { # PREFIXES ETCDCTL...: prints two lines of JSON for each line
   printf '%s\n' "$prefixes" | while IFS= read -r prefix; do
     read -r now _ </proc/uptime
     [ $((${now%.*} - ${began%.*})) -lt 15 ] || break
-    printf '%s\n' "$("$@" get "${prefix}config" -w json </dev/null | head -c 200000)" \
-      "$("$@" get --prefix "${prefix}members/" --limit=100 -w json </dev/null | head -c 200000)"
+    printf '%s\n' "$("$@" get "${prefix}config" -w json </dev/null 2>&1 | head -c 200000 | tail -n 1)" \
+      "$("$@" get --prefix "${prefix}members/" --limit=100 -w json </dev/null 2>&1 | head -c 200000 | tail -n 1)"
   done | head -c 8000000
 }
 
@@ -85,7 +91,7 @@ client_keys() { # prints keys that may belong to Patroni, APISIX or Kubernetes
       etcdctl --command-timeout=10s get --keys-only --limit 1 --prefix /registry/namespaces/ &&
       etcdctl --command-timeout=10s get --keys-only --from-key /registry0 &&
       echo complete || echo incomplete
-  } | program_keys
+  } 2>&1 | program_keys
 }
 
 # Leaves out etcd, whose gateway connects to its own member, and HAProxy, backups and the runbooks.

@@ -1,4 +1,5 @@
 import { type Advice, type Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
+import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -69,12 +70,16 @@ const parseNode = (node?: Value) => ({
   isPaused: node?.pause === true,
 })
 
-const notChecked = (message: string) =>
-  warning(message, {
+const notChecked = (message: string, printed: string[]) => {
+  const error = printed.find(line => line.startsWith('Error: '))
+  return warning(message, {
     kind: 'patroni-unread',
-    because: 'the read failed, or reached its limit of time or size',
+    ...(error
+      ? { output: lastLinesOf(error, 1) }
+      : { because: 'the read failed, or reached its limit of time or size' }),
     next: 'check Patroni yourself before a member stops: see “Patroni was not checked” in docs/clients.md',
   })
+}
 
 /** Reads the clusters among the keys that `program_keys` has printed. */
 export const readPatroni = async (member: Host, keys: string[]): Promise<PatroniSearch> => {
@@ -95,10 +100,16 @@ export const readPatroni = async (member: Host, keys: string[]): Promise<Patroni
     }
   })
   if (keys.at(-1) !== 'complete')
-    return { clusters, unread: notChecked(`Cannot list the keys on ${member.name} to look for Patroni`) }
+    return {
+      clusters,
+      unread: notChecked(`Cannot list the keys on ${member.name} to look for Patroni`, keys),
+    }
   const missing = prefixes.filter(prefix => !clusters.some(patroni => patroni.prefix === prefix))
   if (!missing.length) return { clusters }
-  return { clusters, unread: notChecked(`Cannot read the state of Patroni (${listedFew(missing)})`) }
+  return {
+    clusters,
+    unread: notChecked(`Cannot read the state of Patroni (${listedFew(missing)})`, linesOf(printed)),
+  }
 }
 
 /** The namespaces under `access`. */

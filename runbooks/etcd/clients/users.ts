@@ -82,11 +82,13 @@ export const MOST_USERS = 50
 /** Names of users for a message. */
 export const describeUsers = (users: string[]): string => listedFew(users.map(asWord), MOST_USERS)
 
+const readAuthState = (member: Host) =>
+  member.output(sh`auth_state ${pair('server').certificate} ${pair('server').key}`)
+
 /** Undefined if the member does not answer. */
 export const isAuthEnabled = async (member: Host): Promise<boolean | undefined> => {
-  const { certificate, key } = pair('server')
-  const state = await member.output(sh`auth_state ${certificate} ${key}`)
-  return state ? state === 'on' : undefined
+  const state = await readAuthState(member)
+  return state === 'on' || state === 'off' ? state === 'on' : undefined
 }
 
 /** Whether the inventory asks for authentication. */
@@ -99,18 +101,22 @@ export const clusterHasAuth = async (cluster: Cluster): Promise<boolean | undefi
   return member && isAuthEnabled(member)
 }
 
-export const AUTH_UNKNOWN = warning('Cannot read whether authentication is on', {
-  kind: 'authentication-unknown',
-  next: ['fix any other finding, then run:', runbookCommand('status')],
-})
+/** The warning for a member on which `isAuthEnabled` is undefined. */
+export const unknownAuth = async (member: Host): Promise<Problem> =>
+  warning('Cannot read whether authentication is on', {
+    kind: 'authentication-unknown',
+    output: lastLinesOf((await readAuthState(member)) ?? '', 1) || undefined,
+    next: ['fix any other finding, then run:', runbookCommand('status')],
+  })
 
 /** A warning unless authentication is on as the inventory asks. A restore or `etcdctl auth disable` switches it off. */
 export const missingAuth = async (cluster: Cluster): Promise<Problem | undefined> => {
-  if (!wantsAuth(cluster) || !serving(await inspect(cluster)).length) return
-  const isEnabled = await clusterHasAuth(cluster)
+  const [member] = wantsAuth(cluster) ? serving(await inspect(cluster)) : []
+  if (!member) return
+  const isEnabled = await isAuthEnabled(member)
   if (isEnabled) return
   return isEnabled === undefined
-    ? AUTH_UNKNOWN
+    ? unknownAuth(member)
     : warning(
         'Authentication is off, although the inventory lists clients. Every certificate has full access',
         {

@@ -13,12 +13,12 @@ import { listedFew, names } from '../../../lib/util/text.ts'
 import { restoredAccess } from '../clients/restored.ts'
 import { excessRights } from '../clients/rights.ts'
 import {
-  AUTH_UNKNOWN,
   adminUsers,
   describeUsers,
   fitsCommandLine,
   isAuthEnabled,
   readUsersAndRoles,
+  unknownAuth,
   unlistedUsers,
   wantsAuth,
 } from '../clients/users.ts'
@@ -150,7 +150,10 @@ const memberWithAuth = async (state: ClusterState) => {
   if (!member || member.tlsPhase === 'plain') return
   const isEnabled = await isAuthEnabled(member)
   // For an inventory with clients, `missingAuth` reports this.
-  if (isEnabled === undefined && !wantsAuth(state)) throw failed(AUTH_UNKNOWN.message, AUTH_UNKNOWN.details)
+  if (isEnabled === undefined && !wantsAuth(state)) {
+    const { message, details } = await unknownAuth(member)
+    throw failed(message, details)
+  }
   return isEnabled ? member : undefined
 }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import access from '../../../../runbooks/13-client-access.ts'
 import { demotionRisk } from '../../../../runbooks/etcd/clients/patroni.ts'
+import { missingAuth } from '../../../../runbooks/etcd/clients/users.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
 import { CLIENTS } from './programs.ts'
@@ -32,16 +33,18 @@ test('a list of keys stays small, and says if a cluster may be missing', async t
     const flood = await list(clustersIn(numbered(6000)))
     assert.deepEqual([flood.length, flood.at(-1)], [5001, 'incomplete'])
     assert.equal((await list([], 'echo complete; false')).at(-1), 'incomplete')
+    assert.equal((await list([], 'echo Error: no leader >&2; false')).at(-2), 'Error: no leader')
   }
 })
 
 test('a large value or a failed read affects only its own cluster', async t => {
-  const etcdctl = 'case $* in */large/*) cat "$TEXT" ;; */failed/*) false ;; *) echo {} ;; esac'
+  const etcdctl =
+    'case $* in */large/*) cat "$TEXT" ;; */failed/*) printf "log\\nError: x\\n" >&2 ;; *) echo {} ;; esac'
   const words = ['patroni_values', '/large/\n/failed/\n/real/', 'etcdctl']
   const lines = await printed(t, words, etcdctl, 'a'.repeat(2e6))
   assert.deepEqual(
     lines.map(line => line.length),
-    [200_000, 200_000, 0, 0, 2, 2],
+    [200_000, 200_000, 8, 8, 2, 2],
   )
 })
 
@@ -82,3 +85,17 @@ test('with a Patroni that cannot be read, authentication needs --clients-updated
   }
   assert.equal(etcd.on, true)
 })
+
+for (const script of ['patroni_keys', 'patroni_values', 'auth_state'])
+  test(`if ${script} fails, the warning has the error of etcdctl`, async () => {
+    const error = 'Error: etcdserver: too many requests'
+    const { w, demo, scan } = await site({
+      query: (_, query) => (query.includes(script) ? error : undefined),
+    })
+    demo.access = CLIENTS
+    scan.keys = Object.fromEntries(clustersIn(['pg']).map(key => [key, {}]))
+    await w.run(async ({ cluster }) => {
+      const problem = (await demotionRisk(await inspect(cluster), false)) ?? (await missingAuth(cluster))
+      assert.equal(problem?.details.output, error)
+    })
+  })

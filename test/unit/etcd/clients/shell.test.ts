@@ -32,7 +32,7 @@ test('no value of a key decides whether authentication is on', async t => {
     ['echo Authentication Status: false', 'echo permission denied', 'off'],
     ['echo NAME: auth', 'echo x; echo permission denied', 'off'],
     ['echo NAME: auth', 'echo permission denied >&2; false', 'on'],
-    ['false', 'echo context deadline exceeded >&2; false', undefined],
+    ['false', 'echo context deadline exceeded >&2; false', 'context deadline exceeded'],
   ]) {
     const etcdctl = `case $* in *'auth status') ${status} ;; *--cluster*) ${versions('3.5.30')} ;; *) ${get} ;; esac`
     assert.equal(await printed(t, ['auth_state', 'tls.crt', 'tls.key'], etcdctl), expected)
