@@ -54,7 +54,7 @@ export const mayBeRefused = ({ message, details }: Problem): Problem =>
     state: undefined,
   })
 
-/** Creates the steps of one run. `requireLock` throws if another run holds the lock. `ownFile` is as in `Runbook`. */
+/** Creates the steps of one run. `requireLock` throws unless this run may change the hosts. `ownFile` is as in `Runbook`. */
 export const createSteps = (
   { options, emit, prompts, interrupts }: Terminal,
   progress: Progress,
@@ -204,17 +204,22 @@ export const createSteps = (
     await report(problems.filter(({ level }) => level !== 'fail'))
   }
 
-  /** Ends a dry run as the real run would end. @throws the first foreseen refusal */
-  const endPreview = async () => {
-    const [first] = refusals
-    if (!first) return
+  /** Warns of the foreseen refusals that the advice of the final error does not lift. */
+  const showOtherRefusals = async (error: unknown) => {
     const adviceOf = ({ details }: Problem) => JSON.stringify(details.next)
     const others = new Map(refusals.map(one => [adviceOf(one), one]))
-    others.delete(adviceOf(first))
+    if (error instanceof Problem) others.delete(adviceOf(error))
     for (const { message, details } of others.values())
       await report(
         warning(`The real run would also be refused for this:\n${message}`, { ...details, state: undefined }),
       )
+  }
+
+  /** Ends a dry run as the real run would end. @throws the first foreseen refusal */
+  const endPreview = async () => {
+    const [first] = refusals
+    if (!first) return
+    await showOtherRefusals(first)
     throw new Problem(first.exit, first.message, { ...first.details, state: undefined, kind: PERMANENT })
   }
 
@@ -283,6 +288,7 @@ export const createSteps = (
     excuse,
     isFixPlanned,
     foresee,
+    showOtherRefusals,
     endPreview,
     options,
     emit,

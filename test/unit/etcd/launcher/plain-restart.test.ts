@@ -126,6 +126,17 @@ test('restartEtcd is refused in a runbook that has no lock and no guards', async
   assert.deepEqual(restarted(w), [])
 })
 
+test('a readOnly runbook cannot change a host', async () => {
+  const w = await started()
+  const reload = own(run => run.change('Reload', run.members, host => host.change`systemctl daemon-reload`))
+  await assert.rejects(w.run({ ...reload, readOnly: true }), { exit: 5, message: /readOnly/ })
+})
+
+test('restartEtcd with a host instead of a list shows the right call', async () => {
+  const w = await started()
+  await assert.rejects(w.run(own(run => run.restartEtcd(run.members[0] as never))), /restartEtcd\(\[host\]\)/)
+})
+
 test('a runbook that catches the refused restart does not succeed', async () => {
   const w = await started()
   const catching = own(({ members }) => Promise.allSettled(members.map(one => one.$`systemctl restart etcd`)))

@@ -150,6 +150,16 @@ test('a dry run continues after a refusal only if earlier changes may be the cau
   await assert.rejects(w.run([refusal, change], ['--dry-run']), { exit: 5 })
 })
 
+test('a dry run that ends with an error still shows the refusals that it has passed', async () => {
+  const w = simulate(demo)
+  const script: Runbook['script'] = async run => {
+    await run.checkRealRun('Check', refused('first'))
+    throw refused('second', { next: 'wait' })
+  }
+  await assert.rejects(w.run(script, ['--dry-run']), { message: 'second' })
+  assert.deepEqual(messages(w), ['The real run would also be refused for this:\nfirst'])
+})
+
 test('a dry run refuses an unmanaged file also after earlier changes, unless one of them replaces it', async () => {
   const w = simulate(demo)
   w.write('etcd1', '/etc/theirs', 'theirs')
