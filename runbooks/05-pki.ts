@@ -56,6 +56,7 @@ import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { listed, names } from '../lib/util/text.ts'
 import { etcdUser } from './02-unit.ts'
+import { wouldRemoveNames } from './etcd/health/lost-names.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { CA_KINDS, caExists, caPaths, hasProvidedCertificates } from './etcd/pki/ca.ts'
 import { ensureCa, reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
@@ -94,6 +95,7 @@ export default runbook(
       return unlockKeys(cluster, options, prompts)
     },
     issuesOrRevokesCertificates: run => !onlyUpdatesLocalPki(run),
+    guardWhenIncluded: run => wouldRemoveNames(run, { movesMachines: true }),
     exceptions: SKIPPED_GUARDS,
   },
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {

@@ -113,7 +113,7 @@ export const GUARDS = {
   },
   'unrelated-change': {
     refuses:
-      'The run would also bootstrap a cluster, restart members for other settings, set up a load balancer or move its endpoint. Or it would use a port, an address or a binary that the members do not have yet.',
+      'The run would also bootstrap a cluster, restart members for other settings, remove a listener or a name in a certificate, set up a load balancer or move its endpoint. Or it would use a port, an address or a binary that the members do not have yet.',
     check: (run, runbook) => [
       runbook.includes?.map(part => part.guardWhenIncluded?.(run, runbook)),
       runbook.guardWhenRunDirectly?.(run),

@@ -6,6 +6,7 @@ import preflight from '../../../../runbooks/00-preflight.ts'
 import settings from '../../../../runbooks/04-cluster.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import haproxy from '../../../../runbooks/07-haproxy.ts'
+import members from '../../../../runbooks/11-members.ts'
 import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import all from '../../../../runbooks/all.ts'
 import {
@@ -115,6 +116,20 @@ test('a certificate gains a name without a question, and loses a name only after
   assert.deepEqual(w.asked, [])
   demo.members[0]!.addresses = ['new.example.com']
   await assertAsks(w, words => w.run(pki, words), /^etcd1: .* connect to old\.example\.com$/m, /put_pair/)
+})
+
+test('the --yes of a rotation or a change of members removes no name from a certificate', async () => {
+  const { w, demo } = await runningCluster()
+  demo.members[0]!.addresses = ['old.example.com']
+  await w.run(pki)
+  demo.members[0]!.addresses = []
+  w.log.length = 0
+  for (const runbook of [rotate, members])
+    await assert.rejects(w.run(runbook, ['--yes']), {
+      exit: 5,
+      message: /would also remove old\.example\.com/,
+    })
+  assert.deepEqual(w.log, [])
 })
 
 test('a new virtual IP has one question, before the certificates lose the old address', async () => {
