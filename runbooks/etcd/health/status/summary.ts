@@ -49,6 +49,6 @@ export const summarize = (cluster: ClusterReading): string => {
   const [holder, second] = loadBalancers.filter(({ holdsVirtualIp }) => holdsVirtualIp)
   if (holder && !second) sentences.push(`The virtual IP ${holder.virtualIp} is on ${holder.name}`)
   if (cluster.hasAuth === false && !cluster.missingAuth)
-    sentences.push('Authentication is off: each certificate has full access')
+    sentences.push('Authentication is off: every client has full access')
   return sentences.join('. ')
 }

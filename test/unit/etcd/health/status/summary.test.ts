@@ -104,7 +104,7 @@ test('authentication that is off is urgent if the inventory lists clients, and i
     [withClients, '', /^healthy authentication-unknown /],
     [withClients, 'on', /^healthy {2}.*1 failure$/],
     [{ ...withClients, authentication: false }, 'off', /^healthy {2}.*Authentication is off/],
-    [demo, 'off', /^healthy {2}.*Authentication is off: each certificate has full access$/],
+    [demo, 'off', /^healthy {2}.*Authentication is off: every client has full access$/],
   ] as const) {
     const { health, findings, summary } = await statusWith(
       onAllMembers({ outputs: { auth_state: answer } }),
