@@ -44,7 +44,7 @@ const socketProblems = async (member: Member) =>
     refused(`${member.name}: ${message}`, details),
   )
 
-/** Another blocker can end a dry run before the steps that need --allow-downtime. */
+/** For a dry run that another blocker ends before the steps that need --allow-downtime. */
 const downtimeWarnings = async (state: ClusterState) => {
   const risk = await demotionRisk(state, false)
   return [
@@ -107,7 +107,7 @@ export const blockers = async (run: Run, ofGuards: Problem[] = []): Promise<Prob
   const hasUnmanaged = members.some(({ unmanaged }) => unmanaged)
   // On managed members, the other problems are effects of the first refusal.
   if (ofGuards[0] && !hasUnmanaged) return [ofGuards[0]]
-  return asOneRefusal(
+  const problems = await asOneRefusal(
     ofGuards,
     members.map(notAdoptable),
     differsFromInventory(state),
@@ -116,6 +116,10 @@ export const blockers = async (run: Run, ofGuards: Problem[] = []): Promise<Prob
     quotaTooSmall(state),
     cluster.install.from === 'package' && [members.map(noPackageManager), missingPackages(members)],
     hasUnmanaged && laterRefusals(run),
-    hasUnmanaged && options.dryRun && !options.allowDowntime && downtimeWarnings(state),
   )
+  const endsDryRun = options.dryRun && problems.some(({ level }) => level === 'fail')
+  return allProblems([
+    hasUnmanaged && endsDryRun && !options.allowDowntime && downtimeWarnings(state),
+    problems,
+  ])
 }

@@ -55,9 +55,15 @@ test('the list has the refusals of the later steps, before anything changes', as
   assert.doesNotMatch((await w.run(adopt, ['--adopt']).catch(error => error)).message, /etcd.sh/)
 })
 
-test('the dry run for one member names --allow-downtime', async () => {
+test('the dry run for one member names --allow-downtime once, also next to another blocker', async () => {
   const w = unmanaged(n => ({ ...DEBIAN(n), size: 1 }))
-  await assert.rejects(w.run(adopt, ['--dry-run']), { exit: 5 })
+  const { exit, details } = await w.run(adopt, ['--dry-run']).catch(error => error)
+  assert.equal(exit, 5)
+  assert.match(adviceText(details.next), /--allow-downtime/)
+  assert.doesNotMatch(JSON.stringify(w.events), /--allow-downtime/)
+
+  w.write('etcd1', '/etc/profile.d/etcd.sh', 'export ETCDCTL_API=3')
+  await assert.rejects(w.run(adopt, ['--dry-run']), /etcd.sh was not written/)
   assert.match(JSON.stringify(w.events), /add --allow-downtime/)
 })
 
