@@ -13,7 +13,17 @@ export const hasHaproxy = (host: Host): Promise<boolean> => isManaged(host, hapr
 /** The client port in a managed haproxy.cfg. */
 export const configuredPort = async (host: Host): Promise<number | undefined> => {
   const config = (await host.text(haproxyConfig)) ?? ''
-  const port = config.includes(MANAGED) && /^ +bind (?:\*|::):(\d+)/m.exec(config)?.[1]
+  // A listener that was added by hand may come first.
+  const own = config.split(/^frontend clients$/m).at(-1)!
+  const port = config.includes(MANAGED) && /^ +bind (?:\*|::):(\d+)/m.exec(own)?.[1]
+  return port ? Number(port) : undefined
+}
+
+/** The port of the statistics page in a managed haproxy.cfg. */
+export const configuredStatsPort = async (host: Host): Promise<number | undefined> => {
+  const config = (await host.text(haproxyConfig)) ?? ''
+  const [, own = ''] = config.split(/^frontend statistics$/m)
+  const port = config.includes(MANAGED) && /^ +bind 127\.0\.0\.1:(\d+)/m.exec(own)?.[1]
   return port ? Number(port) : undefined
 }
 

@@ -6,7 +6,7 @@ import { pendingAddress } from '../cluster/pending-addresses.ts'
 import { pendingPort } from '../cluster/pending-ports.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { bracket } from '../inventory/formats.ts'
-import { configuredPort, hasHaproxy } from './haproxy.ts'
+import { configuredPort, configuredStatsPort, hasHaproxy } from './haproxy.ts'
 import { configuredVirtualIp } from './virtual-ip.ts'
 
 /** The endpoints that end, because the inventory has another port or virtual IP. */
@@ -22,7 +22,10 @@ async function oldEndpoints(
     if (port === haproxy.port && losses.has(virtualIp!)) return []
     return `${bracket(virtualIp ?? host.address)}:${port}`
   })
-  return listed([...new Set(endpoints.flat())])
+  const pages = (await onAll(reachable(loadBalancers), configuredStatsPort))
+    .filter(port => port && port !== haproxy.statsPort)
+    .map(port => `127.0.0.1:${port} (HAProxy's statistics)`)
+  return listed([...new Set([...endpoints.flat(), ...pages])])
 }
 
 /** `removeKeepalived` asks before it removes the virtual IP. */
@@ -36,7 +39,7 @@ export async function wouldMoveEndpoint(run: Run) {
   const old = await oldEndpoints(run, true)
   if (!old) return
   return refused(`${run.name} would also cut off the clients at ${old}`, {
-    because: 'haproxy.port or virtualAddress was changed in the inventory',
+    because: 'haproxy.port, haproxy.statsPort or virtualAddress was changed in the inventory',
     state: NO_CHANGE,
     next: [
       'undo that edit, and run the same command again. Afterwards, repeat the edit and run:',

@@ -13,7 +13,7 @@ import { type CertificateSpec, inspectCertificate, isIssuedBefore, pemOf } from 
 import { keptNames } from './host-names.ts'
 import { type KeyPair, openKey, revealKey } from './keys.ts'
 import { localRecord, parseRecord, recordUnconfirmed } from './local-record.ts'
-import { lostAdminName, lostNames } from './losses.ts'
+import { lostAdminGroup, lostAdminName, lostNames } from './losses.ts'
 import { ADMIN_USER, clientSpec, HAPROXY_USER, peerSpec, serverSpec, type Use } from './profiles.ts'
 import { type Pair, pairFor } from './provided.ts'
 import { revocationList, revokedOnAnyMember } from './revocation.ts'
@@ -62,7 +62,10 @@ export const hostCertificates = async (host: Host, renewBefore?: Date): Promise<
     revocationList,
     systemTrust,
     ...(adminGroup ? [systemGroup(adminGroup)] : []),
-    withLosses(adminPair, async () => [lostAdminName(host, await host.text(pair('client').certificate))]),
+    withLosses(adminPair, async () => [
+      lostAdminName(host, await host.text(pair('client').certificate)),
+      lostAdminGroup(host, await host.file(pair('client').key)),
+    ]),
   ]
 }
 

@@ -1,3 +1,4 @@
+import type { File } from '../../../lib/ssh/batch.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Loss } from '../../../lib/steps/losses.ts'
@@ -42,6 +43,16 @@ export function lostAdminName(host: Host, installed = ''): Loss {
     effect: 'programs with the admin certificate will no longer log in as',
     items: old && wanted !== old && wanted !== ADMIN_USER ? [`the user ${shownName(old)}`] : [],
     instead: 'to keep that user, reissue the admin certificate in pki.from with the old common name',
+  }
+}
+
+/** The group of the installed admin `key`, if it can read the key and is no longer `adminGroup`. */
+export function lostAdminGroup({ cluster }: Host, key?: File): Loss {
+  const isLost = key?.mode === '0640' && ![cluster.adminGroup, 'root'].includes(key.group)
+  return {
+    effect: 'etcdctls and the admin key will no longer work for',
+    items: isLost ? [`the group ${asWord(key.group)}`] : [],
+    instead: 'to keep that access, set adminGroup to that group in the inventory',
   }
 }
 

@@ -50,14 +50,18 @@ export const settingsFiles = (
 /** A new client port and the end of plain http have their own questions, in all.ts and 06-tls. */
 function lostEndpoints(before: Settings, after: Settings): Loss[] {
   const urls = (list: unknown) => validUrls(String(list).split(','))
-  const addresses = (settings: Settings) =>
-    ['advertise-client-urls', 'initial-advertise-peer-urls'].flatMap(key => urls(settings[key])).map(hostIn)
+  const forClients = (settings: Settings) => urls(settings['advertise-client-urls']).map(hostIn)
+  const addresses = (settings: Settings) => [
+    ...forClients(settings),
+    ...urls(settings['initial-advertise-peer-urls']).map(hostIn),
+  ]
   const metrics = (settings: Settings) => urls(settings['listen-metrics-urls'])
   const lost = (read: typeof metrics) => read(before).filter(one => !read(after).includes(one))
   return [
     {
       effect: 'etcd will no longer serve at',
-      items: lost(addresses),
+      // Clients also lose an address that stays the peer address.
+      items: [...lost(forClients), ...lost(addresses)],
       instead: 'if clients use that address, give them the new address first',
     },
     {
