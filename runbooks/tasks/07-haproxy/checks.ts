@@ -9,6 +9,7 @@ import {
   stopIf,
 } from '../../../lib/errors/problem.ts'
 import { interfaceWith } from '../../../lib/resources/network.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Drift } from '../../../lib/steps/ensure.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -20,7 +21,7 @@ import { refusal } from '../../etcd/health/preflight/findings.ts'
 import { oldPackages } from '../../etcd/health/preflight/packages.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
 import { url } from '../../etcd/inventory/formats.ts'
-import { backupService, pair } from '../../etcd/inventory/paths.ts'
+import { backupService, haproxyConfig, keepalivedConfig, pair } from '../../etcd/inventory/paths.ts'
 import { closedPorts } from '../../etcd/network/closed-ports.ts'
 import { installedRules } from '../../etcd/network/firewall/in-use.ts'
 import { configuredPort, hasHaproxy } from '../../etcd/network/haproxy.ts'
@@ -51,11 +52,21 @@ export async function wouldInstallHaproxy({ name, cluster, loadBalancers }: Run)
 export function wouldEndOtherServices({ name, loadBalancers }: Run, driftOf: (host: Host) => Promise<Drift>) {
   return reachable(loadBalancers).map(async host => {
     const { changes } = await driftOf(host)
-    const [loss] = changes.flatMap(change => (!change.refusalWithoutAdopt && change.losses) || [])
+    const change = changes.find(({ losses, refusalWithoutAdopt }) => losses && !refusalWithoutAdopt)
+    const loss = change?.losses?.[0]
     if (!loss) return
+    const [path, unit] = change.resource.endsWith(haproxyConfig)
+      ? [haproxyConfig, 'haproxy']
+      : [keepalivedConfig, 'keepalived']
     return refused(`${name} would also remove ${listedFew(loss.items)} from ${host.name}`, {
       because: 'that is in a managed file, but not in its template',
-      next: [`${loss.instead}.`, 'Otherwise remove it first:', runbookCommand('07-haproxy')],
+      // 07-haproxy refuses to run while the inventory has another version or other members.
+      next: [
+        `${loss.instead}.`,
+        `Otherwise delete its lines from ${path} on ${host.name}, and reload:`,
+        onHost(host, `systemctl reload ${unit}`),
+        'In both cases, run the same command again.',
+      ],
     })
   })
 }

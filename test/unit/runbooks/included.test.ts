@@ -7,6 +7,7 @@ import upgrade from '../../../runbooks/10-upgrade.ts'
 import members from '../../../runbooks/11-members.ts'
 import rotate from '../../../runbooks/12-rotate-certificates.ts'
 import monitoring from '../../../runbooks/15-monitoring.ts'
+import { haproxyConfig, keepalivedConfig } from '../../../runbooks/etcd/inventory/paths.ts'
 import { hasCheckCertificate, inventory, simulateServices, withoutTls } from '../etcd/network/fixture.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { simulate } from '../simulation/simulation.ts'
@@ -50,4 +51,27 @@ for (const [edit, yaml] of [
         message: `${runbook.name} would also cut off the clients at 10.0.0.20:2379`,
       })
     assert.deepEqual(w.log, [])
+  })
+
+for (const [unit, path, next, added] of [
+  ['haproxy', haproxyConfig, /^frontend clients/m, 'listen postgres\n    bind *:5000\n'],
+  [
+    'keepalived',
+    keepalivedConfig,
+    /^vrrp_instance/m,
+    'vrrp_instance db {\n    virtual_ipaddress {\n        10.0.0.99/24 dev eth0\n    }\n}\n',
+  ],
+] as const)
+  test(`the advice for another service in ${path} needs no runbook, which would be refused too`, async () => {
+    const answers = { ...hasCheckCertificate('lb1'), ...hasCheckCertificate('lb2'), ...withoutTls('etcd1') }
+    const w = simulateServices(inventory(), { ...answers, 'etcd1 file /var/lib/etcd/etcd1.etcd/member': {} })
+    await w.run(haproxy)
+    const { text } = w.machines.get('10.0.0.21:22')!.files.get(path)!
+    w.write('lb1', path, text!.replace(next, `${added}$&`))
+    for (const runbook of [upgrade, members]) {
+      const { message, details }: Problem = await w.run(runbook, ['--yes']).catch(error => error)
+      assert.match(message, /would also remove (postgres \(\*:5000\)|10\.0\.0\.99) from lb1/)
+      assert.match(adviceText(details.next), new RegExp(`from ${path} on lb1.*systemctl reload ${unit}`, 's'))
+      assert.doesNotMatch(adviceText(details.next), /07-haproxy/)
+    }
   })
