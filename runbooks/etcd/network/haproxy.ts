@@ -27,11 +27,15 @@ export const configuredStatsPort = async (host: Host): Promise<number | undefine
   return port ? Number(port) : undefined
 }
 
-/** The address of each server in haproxy.cfg, by name. The statistics have no addresses, and may be switched off. */
+/** The address of each member in haproxy.cfg, by name. The statistics have no addresses, and may be switched off. */
 export const configuredServers = async (host: Host): Promise<Map<string, string>> => {
-  const lines = ((await host.text(haproxyConfig)) ?? '').matchAll(
-    /^[ \t]*server +(\S+) +\[?(\S+?)\]?:\d+(?!\S)/gm,
-  )
+  // Other sections may have the servers of another program.
+  const config = (await host.text(haproxyConfig)) ?? ''
+  const [own = ''] = config
+    .split(/^backend etcd$/m)
+    .at(-1)!
+    .split(/^[ \t]*(?:backend|listen|peers|ring)\s/m)
+  const lines = own.matchAll(/^[ \t]*server +(\S+) +\[?(\S+?)\]?:\d+(?!\S)/gm)
   return new Map([...lines].map(([, name = '', address = '']) => [name, address]))
 }
 

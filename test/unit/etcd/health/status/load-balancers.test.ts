@@ -44,6 +44,12 @@ test('a load balancer with other members is urgent, and the advice starts with t
   }
 })
 
+test('the servers of another program are not members', async () => {
+  const other = (name: string) => `listen ${name}\n    server ${name}1 10.0.0.31:5432\n`
+  const config = `${other('primary')}backend etcd\n${haproxyWith(...demo.members)}${other('replica')}`
+  assert.equal(await finding({ lb1: { texts: { [paths.haproxyConfig]: config } } }), 'none')
+})
+
 test('the configuration of 07-haproxy ends the finding, also with IPv6 and DNS names', async () => {
   const addresses = ['10.0.0.11', 'fd00::12', 'etcd3.example.com']
   const spec = {
