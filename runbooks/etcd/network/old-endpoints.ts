@@ -31,7 +31,10 @@ async function oldEndpoints(
 /** `removeKeepalived` asks before it removes the virtual IP. */
 export async function confirmChangedEndpoint(run: Run) {
   const old = await oldEndpoints(run)
-  if (old) await run.agree(`Clients at ${old} will get no answer. Move to the endpoint in the inventory?`)
+  if (!old) return
+  const effect = `Clients at ${old} will get no answer.`
+  await run.report(run.options.dryRun && warning(effect))
+  await run.agree(`${effect} Move to the endpoint in the inventory?`)
 }
 
 /** The --yes of an upgrade, a rotation or a change of members does not agree to another endpoint. */

@@ -69,7 +69,7 @@ for (const [style, peerAddress] of [
     )
   })
 
-test('the statistics page leaves its port only after a question', async () => {
+test('the statistics page leaves its port only after a question, and a dry run names a lost port', async () => {
   const w = simulateServices(inventory(), { ...hasCheckCertificate('lb1'), ...hasCheckCertificate('lb2') })
   for (const statsPort of [0, 8404, 8404, 9000, 0])
     await w.run(haproxy, [], inventory(`haproxy: { statsPort: ${statsPort} }`))
@@ -77,6 +77,8 @@ test('the statistics page leaves its port only after a question', async () => {
     w.asked.map(question => /127\S+/.exec(question)?.[0]),
     ['127.0.0.1:8404', '127.0.0.1:9000'],
   )
+  await w.run(haproxy, ['--dry-run'], inventory('haproxy: { statsPort: 0, port: 2479 }'))
+  assert.match(JSON.stringify(w.events), /Clients at 10.0.0.21:2379 [^"]* no answer/)
 })
 
 test('17 names what the old server certificate covers, and the new one does not', async () => {
