@@ -8,10 +8,17 @@ load cluster/checks.bash
 load cluster/cluster.bash
 load clients/writer.bash
 
+# The files life-cycle-*.bats include this file, and replace these two functions.
+# create_lab NAME FLAG…
+create_lab() { lab_up "$@"; }
+# Runs after each `lab up`, which writes the inventory again and may add a host.
+adapt_lab() { :; }
+
 setup_file() {
   export TO=${ETCD_RUNBOOKS_ETCD:-3.5.30}
   from=$(minor_before "$TO")
-  lab_up e2e-life-cycle --etcd "$from" --lbs 0
+  create_lab "e2e-$(basename "$BATS_TEST_FILENAME" .bats)" --etcd "$from" --lbs 0
+  adapt_lab
   runbook all --yes
   start_writing --rate 10
 }
@@ -30,6 +37,7 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
 
 @test "10-upgrade takes every member to the next minor version" {
   wanted "$TO"
+  adapt_lab
   run -0 runbook 10-upgrade --yes
   [ "$(running)" = "etcd Version: $TO" ]
 }
@@ -71,6 +79,7 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
 @test "16-move adds a new machine to the cluster, and --back removes it" {
   listed=$(<"$INVENTORY") old=https://$(address etcd1):2379 cas=$ROOT/test/lab/pki/$LAB
   lab up --name "$LAB" --members 4
+  adapt_lab
   new=$ROOT/test/lab/$LAB.new.hosts.yaml
   sed "/^      etcd[123]:/d; s/^  $LAB:/  $LAB-new:/" "$INVENTORY" >"$new"
   echo "$listed" >"$INVENTORY"
