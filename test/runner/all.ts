@@ -47,7 +47,7 @@ const told = async (name: string, again: string, run: () => Promise<Result>): Pr
   console.log(`${clock()} ${mark} ${name.padEnd(42)}${counts}`)
   for (const note of result.notes) console.log(`        ${note}`)
   if (result.failed)
-    console.log(`${result.output.trim().replace(/^/gm, '        ')}\n        again: ${again}`)
+    console.log(`${result.output.trim().replace(/^/gm, '        ')}\n        again: ${result.again ?? again}`)
 }
 
 /** A program that passes or fails as a whole. */
@@ -59,7 +59,10 @@ const check = (name: string, ...command: string[]) =>
     return { passed: 1 - failed, failed, output, notes: [], tests: [] }
   })
 
-const unit = () => told('unit tests', 'npm test -- unit', () => runUnitTests({ reports: results }))
+const unit = () =>
+  told('unit tests', 'npm test -- unit', () =>
+    runUnitTests({ reports: results, killAt: part === 'thorough' ? 'all' : undefined }),
+  )
 
 /** Builds the host images, unless they are cached. */
 const furnished = () => Promise.all([release(), release('3.4.23'), image('bookworm')])
@@ -99,7 +102,7 @@ if (part !== 'unit' && part !== 'reliability') {
   console.log(`The labs run etcd ${version}, unless a test needs a specific version.`)
 }
 // The labs often wait, and the unit tests use that time.
-const unitTests = part === 'all' || part === 'unit' ? unit() : undefined
+const unitTests = ['all', 'unit', 'thorough'].includes(part) ? unit() : undefined
 if (part === 'all' || part === 'thorough') await furnished()
 // Node needs a tenth of a second to load these CAs at each start. All downloads of these tests are cached by now.
 if (part === 'all') delete process.env['NODE_EXTRA_CA_CERTS']

@@ -10,6 +10,8 @@ export type Result = {
   passed: number
   failed: number
   output: string
+  /** The command that repeats only the failed tests. */
+  again?: string
   notes: string[]
   tests: Tested[]
 }

@@ -41,6 +41,9 @@ export const unitFailures = (tap: string, killedAfter?: number): string[] => {
   return [...timeout, ...failedTests(tap), ...uncaught]
 }
 
+/** The files with a failed test. Each file is a top-level suite. */
+export const failedFiles = (tap: string): string[] => tap.match(/(?<=^not ok \d+ - ).*\.test\.ts$/gm) ?? []
+
 /** The number of skipped tests for each reason. */
 export const unitSkips = (tap: string): Map<string, number> => {
   const skips = new Map<string, number>()

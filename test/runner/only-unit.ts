@@ -18,6 +18,7 @@ const paths = asked(HELP, () => {
 })
 
 if (!paths) console.log('Running all unit tests. This takes about four minutes on two cores.')
-const { passed, failed, output, notes } = await runUnitTests({ paths, maySkip: true })
-console.log([output, ...notes, `${passed} passed, ${failed} failed`].filter(Boolean).join('\n'))
+const { passed, failed, output, again, notes } = await runUnitTests({ paths, maySkip: true })
+if (failed) console.log(`${output}\nagain: ${again}`)
+console.log([...notes, `${passed} passed, ${failed} failed`].join('\n'))
 process.exitCode = failed ? 1 : 0

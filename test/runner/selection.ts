@@ -6,7 +6,7 @@ export const HELP = `npm test                             run types, lint, unit 
 npm test -- unit                     run the unit tests
 npm test -- e2e                      run the end-to-end tests
 npm test -- e2e/serving.bats         run one file, with its thorough tests
-npm test -- thorough                 run every end-to-end file with its thorough tests, two at a time
+npm test -- thorough                 run all rows of the unit tests, and all end-to-end tests
 npm test -- reliability              run the reliability sample
 
 The last line is: N passed, N failed. The exit code is 0 only if no test failed.

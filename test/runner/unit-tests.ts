@@ -2,12 +2,11 @@ import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:
 import { availableParallelism, tmpdir } from 'node:os'
 import { join, relative, resolve } from 'node:path'
 import { $ } from 'zx'
+import { commandLine } from '../../lib/util/quote.ts'
 import { ROOT } from '../lab/paths.ts'
 import { fromJunit, type Result, textOf } from './bats.ts'
-import { unitFailures, unitSkips } from './failures.ts'
+import { failedFiles, unitFailures, unitSkips } from './failures.ts'
 
-/** The timeout of a process, in seconds. */
-const LONGEST = process.env['KILL_AT'] === 'all' ? 3600 : 1200
 /** bootstrap.sh does not install these programs, because their packages start a service. */
 const OPTIONAL = ['needs haproxy', 'needs promtool']
 
@@ -22,11 +21,13 @@ export const runUnitTests = async ({
   paths = [`${ROOT}test/unit`],
   maySkip = false,
   reports = '',
+  killAt = process.env['KILL_AT'],
 } = {}): Promise<Result> => {
   const files = paths.flatMap(testFiles)
+  const timeoutSeconds = killAt === 'all' ? 10_800 : 1200
   const folder = mkdtempSync(join(tmpdir(), 'unit-'))
   // Node needs a tenth of a second to load extra CAs at each start, and no unit test uses the network.
-  const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined, UNIT_CLAIMS: folder }
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined, UNIT_CLAIMS: folder, KILL_AT: killAt }
   const run = $({ cwd: ROOT, nothrow: true, quiet: true, env })
   // One more process than cores, because many tests wait for a shell. Each process takes seconds to load the code.
   const processes = Math.min(availableParallelism() + 1, 6, files.length)
@@ -34,8 +35,8 @@ export const runUnitTests = async ({
     Array.from({ length: processes }, async (_, index) => {
       const report = join(folder, `${index}.xml`)
       const { exitCode, stdout, stderr } =
-        await run`timeout ${LONGEST} ${process.execPath} --max-semi-space-size=32 --single-threaded-gc --enable-source-maps --import tsx --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${files}`
-      const failures = unitFailures(stdout, exitCode === 124 ? LONGEST : undefined)
+        await run`timeout ${timeoutSeconds} ${process.execPath} --max-semi-space-size=32 --single-threaded-gc --enable-source-maps --import tsx --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${files}`
+      const failures = unitFailures(stdout, exitCode === 124 ? timeoutSeconds : undefined)
       if (exitCode !== 0 && !failures.length) failures.push(`Exit code ${exitCode}: ${stderr.slice(-1000)}`)
       const xml = textOf(report)
       if (reports) writeFileSync(`${reports}/unit-${index + 1}.xml`, xml)
@@ -57,5 +58,9 @@ export const runUnitTests = async ({
     failures.length,
     failures.slice(0, 20).join('\n'),
   )
-  return { ...result, notes: skips.map(([reason, count]) => `${count} skipped: ${reason}`) }
+  const failed = ended.flatMap(({ stdout }) => failedFiles(stdout)).sort()
+  // An uncaught error or a timeout belongs to no file.
+  const repeated = failed.length ? failed : paths.map(path => relative(ROOT, path))
+  const again = `${killAt === 'all' ? 'KILL_AT=all ' : ''}npm run test:unit -- ${commandLine(repeated)}`
+  return { ...result, again, notes: skips.map(([reason, count]) => `${count} skipped: ${reason}`) }
 }

@@ -3,16 +3,13 @@ import { Killed, type simulate } from './simulation.ts'
 
 type Killable = { killAfter: (commands: number) => void }
 
-/** Every nth of `count` kill points, from a random start. KILL_AT=all gives all of them. */
-export const moments = (count: number, every: number): number[] => {
-  const step = process.env['KILL_AT'] === 'all' ? 1 : every
-  const first = Math.floor(Math.random() * Math.min(step, count))
-  return Array.from({ length: Math.ceil((count - first) / step) }, (_, at) => first + at * step)
-}
-
 /** Every nth row of a slow table, the same in each run. `shift` chooses other rows. KILL_AT=all gives all of them. */
 export const sampleOf = <Row>(rows: readonly Row[], every: number, shift = 0): Row[] =>
   rows.filter((_, at) => process.env['KILL_AT'] === 'all' || at % every === shift % every)
+
+/** A sample of `count` kill points. It starts half a step in, because a kill before the first command shows little. */
+export const moments = (count: number, every: number): number[] =>
+  sampleOf([...Array(count).keys()], every, Math.floor(Math.min(every, count) / 2))
 
 // The reliability suite adds up these lines.
 let kills = 0

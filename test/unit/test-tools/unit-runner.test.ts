@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOT } from '../../lab/paths.ts'
 import { unitFailures, unitSkips } from '../../runner/failures.ts'
@@ -24,4 +24,24 @@ test('a file that fails does not stop the next files, and uncaught errors and sk
   assert.match(unitFailures(stdout).join(), /at load.*in a hook.*uncaught/s)
   assert.deepEqual([...unitSkips(stdout)], [['needs root', 1]])
   assert.doesNotMatch(stderr, /MockTimers/)
+})
+
+const ONLY_UNIT = ['--import', 'tsx', 'test/runner/only-unit.ts']
+
+test('each process draws the same cases, and the command to repeat names only the failed file', () => {
+  const folder = temporaryFolder()
+  for (const name of ['fails', 'passes'])
+    writeFileSync(
+      `${folder}/${name}.test.ts`,
+      `import { writeFileSync } from 'node:fs'
+      import { test } from 'node:test'
+      import fc from '${import.meta.resolve('fast-check')}'
+      writeFileSync('${folder}/${name}', fc.sample(fc.nat()).join())
+      test('a', () => { if (${name === 'fails'}) throw new Error() })`,
+    )
+  writeFileSync(`${folder}/package.json`, '{ "type": "module" }')
+  const env = { ...process.env, KILL_AT: 'all' }
+  const { stdout } = spawnSync(process.execPath, [...ONLY_UNIT, folder], { cwd: ROOT, env, encoding: 'utf8' })
+  assert.equal(readFileSync(`${folder}/fails`, 'utf8'), readFileSync(`${folder}/passes`, 'utf8'))
+  assert.match(stdout, /^again: KILL_AT=all npm run test:unit -- \S+fails\.test\.ts$/m)
 })

@@ -12,7 +12,7 @@ import monitoring from '../../../../runbooks/15-monitoring.ts'
 import reboot from '../../../../runbooks/18-reboot.ts'
 import all from '../../../../runbooks/all.ts'
 import { remarkText } from '../../simulation/advice.ts'
-import { moments } from '../../simulation/kill.ts'
+import { sampleOf } from '../../simulation/kill.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { restarted, secured, withEtcd } from '../promises/fixture.ts'
 import { clusterWith, editOf, titleOf } from './fixture.ts'
@@ -20,12 +20,12 @@ import { assertWorks } from './hosts.ts'
 import { ROWS } from './rows.ts'
 
 // Each of 00 to 08 runs alone while an edit is pending. It may refuse, but must not break what works.
-// All rows need KILL_AT=all. Otherwise the keys that several runbooks share and a random sample run.
+// All rows need KILL_AT=all. Otherwise the keys that several runbooks share and a sample run.
 
 const SHARED = /^(etcd\.\w+Port|haproxy.port|install\.(bin|directory)|members.etcd3.address)$/
-const sample = moments(ROWS.length, 120)
+const sample = sampleOf(ROWS, 120)
 
-for (const row of ROWS.filter(({ key }, at) => SHARED.test(key) || sample.includes(at)))
+for (const row of ROWS.filter(row => SHARED.test(row.key) || sample.includes(row)))
   test(`no single runbook breaks the cluster with ${titleOf(row)}`, async () => {
     for (const runbook of all.includes!) {
       const { w, refusal } = await clusterWith(row.given)

@@ -3,14 +3,14 @@ import { test } from 'node:test'
 import all from '../../../../runbooks/all.ts'
 import { inventory } from '../../../../runbooks/etcd/inventory/schema/inventory.ts'
 import { textOf } from '../../project/docs/files.ts'
-import { moments } from '../../simulation/kill.ts'
+import { sampleOf } from '../../simulation/kill.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { clusterWith, editOf, titleOf } from './fixture.ts'
 import { assertFirewallFits, assertWorks } from './hosts.ts'
 import { type Applied, ROWS, type Row, type Settings } from './rows.ts'
 
 // Each key of the inventory changes on a running cluster. all.ts applies it, or names the way, or the key has no effect.
-// All rows take two minutes, so they need KILL_AT=all. Otherwise the former faults and a random sample run.
+// All rows take two minutes, so they need KILL_AT=all. Otherwise the former faults and a sample run.
 
 type Schema = {
   description?: string
@@ -115,9 +115,9 @@ test('hosts.example.yaml marks each key that has no effect', () => {
 })
 
 const FORMER_FAULTS = ['etcd.clientPort', 'install.bin', 'monitoring.textfiles', 'hostsFile']
-const sample = moments(ROWS.length, 60)
+const sample = sampleOf(ROWS, 60)
 
-for (const row of ROWS.filter(({ key }, at) => FORMER_FAULTS.includes(key) || sample.includes(at)))
+for (const row of ROWS.filter(row => FORMER_FAULTS.includes(row.key) || sample.includes(row)))
   if ('names' in row) test(`all.ts names the way to ${titleOf(row)}`, () => isRefused(row, row.names))
   else if ('says' in row) test(`nothing changes for ${titleOf(row)}`, () => hasNoEffect(row))
   else test(`all.ts applies and takes back ${titleOf(row)}`, () => isApplied(row, row))

@@ -6,14 +6,14 @@ import { followNext, runbooksIn, type Site } from '../../../reliability/disaster
 import { ACCIDENTS, addAbsentVoter } from '../../../reliability/disasters/simulated/accidents.ts'
 import { assertRecovered } from '../../../reliability/disasters/simulated/disaster.ts'
 import { NEXT_VERSION } from '../../../reliability/disasters/simulated/hosts.ts'
-import { moments } from '../../simulation/kill.ts'
+import { sampleOf } from '../../simulation/kill.ts'
 import { Killed } from '../../simulation/simulation.ts'
 import { edited, skipWaits, withEtcd } from '../promises/fixture.ts'
 import { clusterWithRaft, operatorOf, type World } from './operator.ts'
 import { ALL, loseData, STATES, stop, unmount } from './states.ts'
 
 // Each state of the guards meets each outage. The operator follows the advice until the cluster is healthy.
-// All pairs take minutes, so they need KILL_AT=all. Otherwise the former circles and a random sample run.
+// All pairs take minutes, so they need KILL_AT=all. Otherwise the former circles and a sample run.
 
 type Cause = (w: World) => unknown
 
@@ -170,10 +170,10 @@ const PAIRS = Object.entries(CAUSES)
     OUTAGES.map(([outage, strike]) => ({ title: `${state}, and ${outage}`, cause, strike })),
   )
   .filter(({ title }) => title !== KNOWN_LIMIT)
-const sample = moments(PAIRS.length, 45)
+const sample = sampleOf(PAIRS, 45)
 
 for (const { title, cause, strike } of PAIRS.filter(
-  ({ title }, at) => sample.includes(at) || FORMER_CIRCLES.includes(title),
+  pair => sample.includes(pair) || FORMER_CIRCLES.includes(pair.title),
 ))
   test(`the advice ends with a healthy cluster: ${title}`, async t => {
     skipWaits(t)
