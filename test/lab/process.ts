@@ -45,7 +45,8 @@ export const startDetached = (
     detached: true,
     stdio: ['ignore', out, out],
     cwd: '/',
-    env: { ...process.env, ...env },
+    // Only `lab down` may stop it, also after an interrupted test run.
+    env: { ...process.env, TEST_RUN: undefined, ...env },
   })
   child.unref()
   const pid = child.pid

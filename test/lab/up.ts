@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { chalk } from 'zx'
 import { wrap } from '../../lib/util/text.ts'
 import { clientNumber, network } from './addresses.ts'
@@ -26,6 +26,8 @@ export const up = (name: string, given: Partial<Settings>): Promise<void> =>
     const settings = settle(given, read(name)?.settings)
     // Check that the release exists before the state is saved.
     const etcd = await release(settings.etcd)
+    // An interrupted test run removes these labs: see test/runner/interrupt.ts.
+    if (process.env['TEST_RUN']) appendFileSync(process.env['TEST_RUN'], `${name}\n`)
     const lab = await claim(name, settings)
     console.log(headline(lab))
     await Promise.all([...new Set(lab.hosts.map(host => host.image))].map(image))

@@ -11,6 +11,7 @@ import { hashOf } from '../reliability/random.ts'
 import { endToEndTests, fromJunit, type Result, runEndToEnd, textOf } from './bats.ts'
 import { asked } from './command-line.ts'
 import { useCleanEnvironment } from './environment.ts'
+import { cleanUpOnSignal } from './interrupt.ts'
 import { HELP, partOf } from './selection.ts'
 import { codeTried } from './tested-commit.ts'
 import { runUnitTests } from './unit-tests.ts'
@@ -18,6 +19,7 @@ import { runUnitTests } from './unit-tests.ts'
 // `npm test`: types, lint, unit tests and end-to-end tests. The last line has the totals.
 
 useCleanEnvironment()
+cleanUpOnSignal()
 const results = `${ROOT}test/results`
 const tests = endToEndTests()
 const files = [...new Set(tests.map(({ file }) => file))]

@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs'
+import { wordsAfter } from '../../lib/cli/argv.ts'
 import { usage } from '../../lib/errors/problem.ts'
 import { asked } from './command-line.ts'
 import { useCleanEnvironment } from './environment.ts'
+import { cleanUpOnSignal } from './interrupt.ts'
 import { runUnitTests } from './unit-tests.ts'
 
 const HELP = `npm run test:unit                       run all unit tests. This needs no root and no lab
@@ -9,8 +11,9 @@ npm run test:unit -- test/unit/lib      run the tests in these folders and files
 KILL_AT=all npm run test:unit           kill each runbook after every command, and run all rows of each table`
 
 useCleanEnvironment()
+cleanUpOnSignal()
 const paths = asked(HELP, () => {
-  const words = process.argv.slice(2)
+  const words = wordsAfter(import.meta.url)
   if (words.some(word => ['--help', '-h', 'help'].includes(word))) return 'help'
   const missing = words.find(word => !existsSync(word))
   if (missing) throw usage(`${missing} does not exist`, { next: 'npm run test:unit -- --help' })

@@ -20,7 +20,7 @@ test('a test sees none of the caller’s shell files, locale, umask, git or ssh 
     test('probe', () => writeFileSync('${home}/seen', execFileSync('bash', ['-c', ${JSON.stringify(probe)}])))`,
   )
 
-  const run = `umask 077; "$0" --import tsx test/runner/only-unit.ts ${home}/probe.test.ts`
+  const run = `umask 077; "$0" bin/zx test/runner/only-unit.ts ${home}/probe.test.ts`
   const env = {
     PATH: '/usr/bin:/bin',
     HOME: home,

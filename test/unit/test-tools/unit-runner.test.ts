@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ROOT } from '../../lab/paths.ts'
+import { textOf } from '../../runner/bats.ts'
 import { unitFailures, unitSkips } from '../../runner/failures.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 
@@ -26,7 +29,7 @@ test('a file that fails does not stop the next files, and uncaught errors and sk
   assert.doesNotMatch(stderr, /MockTimers/)
 })
 
-const ONLY_UNIT = ['--import', 'tsx', 'test/runner/only-unit.ts']
+const ONLY_UNIT = ['bin/zx', 'test/runner/only-unit.ts']
 
 test('each process draws the same cases, and the command to repeat names only the failed file', () => {
   const folder = temporaryFolder()
@@ -44,4 +47,23 @@ test('each process draws the same cases, and the command to repeat names only th
   const { stdout } = spawnSync(process.execPath, [...ONLY_UNIT, folder], { cwd: ROOT, env, encoding: 'utf8' })
   assert.equal(readFileSync(`${folder}/fails`, 'utf8'), readFileSync(`${folder}/passes`, 'utf8'))
   assert.match(stdout, /^again: KILL_AT=all npm run test:unit -- \S+fails\.test\.ts$/m)
+})
+
+test('Ctrl-C stops the process of a test, and its child in another session', async () => {
+  const folder = temporaryFolder()
+  writeFileSync(
+    `${folder}/waits.test.ts`,
+    `import { spawn } from 'node:child_process'
+    spawn('sh', ['-c', 'echo $PPID $$ >${folder}/pids; exec sleep 120'], { detached: true })`,
+  )
+  const runner = spawn(process.execPath, [...ONLY_UNIT, folder], { cwd: ROOT })
+  while (!textOf(`${folder}/pids`)) {
+    assert.equal(runner.exitCode, null)
+    await sleep(50)
+  }
+  runner.kill('SIGINT')
+  const [code] = await once(runner, 'exit')
+  for (const pid of textOf(`${folder}/pids`).trim().split(' '))
+    assert.equal(textOf(`/proc/${pid}/cmdline`), '')
+  assert.equal(code, 130)
 })
