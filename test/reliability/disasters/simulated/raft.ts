@@ -1,3 +1,4 @@
+import { memoize } from '../../../../lib/util/functions.ts'
 import type { ClusterSpec, HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import {
   configFile,
@@ -61,6 +62,10 @@ const FATAL = {
   setBack: 'panic: tocommit(37) is out of range [lastIndex(17)]',
 }
 
+// One election reads these files hundreds of times.
+const versionIn = memoize(unit => /\/([\d.]+)\/etcd /.exec(unit)?.[1] ?? '3.0.0')
+const parseData = memoize((text): Data => Object.freeze(JSON.parse(text)))
+
 export const isOn = ({ away }: Node) => away !== 'off' && away !== 'gone'
 export const canConnect = (a: Node, b: Node) => isOn(a) && isOn(b) && !a.blocks.has(b) && !b.blocks.has(a)
 
@@ -69,8 +74,7 @@ export const addressesOf = ({ address, former }: Node) => [
   ...(former?.areBack ? former.addresses : []),
 ]
 /** The version of etcd in the unit. */
-export const versionOf = ({ disk }: Node) =>
-  /\/([\d.]+)\/etcd /.exec(disk.files.get(unitFile)?.text ?? '')?.[1] ?? '3.0.0'
+export const versionOf = ({ disk }: Node) => versionIn(disk.files.get(unitFile)?.text ?? '')
 export const isFull = (data?: Data) => data?.garbage === 'kept' || data?.garbage === 'compacted'
 
 export type Raft = ReturnType<typeof simulateRaft>
@@ -86,7 +90,7 @@ export const simulateRaft = (spec: ClusterSpec, nodes: Node[]) => {
 
   const dataOf = (node: Node): Data | undefined => {
     const text = node.disk.files.get(`${dataDirectory(spec, node)}/member`)?.text
-    return text ? JSON.parse(text) : undefined
+    return text ? parseData(text) : undefined
   }
   const store = (node: Node, data: Partial<Data>) =>
     put(node.disk, `${dataDirectory(spec, node)}/member`, [], {
