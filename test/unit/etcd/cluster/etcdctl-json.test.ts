@@ -7,6 +7,7 @@ import {
   readEndpointStatus,
   readMemberList,
 } from '../../../../runbooks/etcd/cluster/etcdctl-json.ts'
+import { anyCodePoint } from '../../simulation/code-points.ts'
 
 // As etcdctl 3.4.23 and 3.5.30 print them.
 const STATUS_34 =
@@ -18,15 +19,19 @@ const MEMBERS =
 
 test('IDs above 2^53 are parsed exactly', () => {
   fc.assert(
-    fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), fc.string({ unit: 'binary' }), (id, text) => {
-      const read = parseEtcdJson(
-        `{"id": ${id}, "ids":[${id},${id}], "text":${JSON.stringify(`${text}: ${id}, `)}}`,
-      )
-      const { id: one, ids, text: same } = read as { id: string; ids: string[]; text: string }
-      assert.equal(hexId(one), id.toString(16))
-      assert.deepEqual(ids.map(hexId), [id.toString(16), id.toString(16)])
-      assert.equal(same, `${text}: ${id}, `)
-    }),
+    fc.property(
+      fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
+      fc.string({ unit: anyCodePoint }),
+      (id, text) => {
+        const read = parseEtcdJson(
+          `{"id": ${id}, "ids":[${id},${id}], "text":${JSON.stringify(`${text}: ${id}, `)}}`,
+        )
+        const { id: one, ids, text: same } = read as { id: string; ids: string[]; text: string }
+        assert.equal(hexId(one), id.toString(16))
+        assert.deepEqual(ids.map(hexId), [id.toString(16), id.toString(16)])
+        assert.equal(same, `${text}: ${id}, `)
+      },
+    ),
   )
   assert.deepEqual(parseEtcdJson('{"a":12345678901234567890.5,"b":-1,"c":1e3}'), {
     a: 12345678901234567000,

@@ -12,6 +12,7 @@ import { flagsIn, STYLES, styleIn } from '../../../../runbooks/etcd/config/style
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { configFile, environmentFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { clusterOf, phaseOfFile } from '../../simulation/cluster-spec.ts'
+import { anyCodePoint } from '../../simulation/code-points.ts'
 import { anySettings } from './any-settings.ts'
 import { input, STYLE_NAMES, VERSIONS, written } from './fixture.ts'
 
@@ -121,7 +122,7 @@ test('garbage on a host is only equal to itself and never throws', () => {
   const { effective } = STYLES.file
   assert.notEqual(effective('{'), effective('['))
   fc.assert(
-    fc.property(fc.string({ unit: 'binary' }), text => {
+    fc.property(fc.string({ unit: anyCodePoint }), text => {
       assert.equal(effective(text), effective(text))
       phaseOfFile(text)
     }),

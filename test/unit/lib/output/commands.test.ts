@@ -5,6 +5,7 @@ import fc from 'fast-check'
 import { type Event, emitter } from '../../../../lib/output/events.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { commandLine, quote } from '../../../../lib/util/quote.ts'
+import { anyCodePoint } from '../../simulation/code-points.ts'
 import { installed } from '../../simulation/needs.ts'
 
 const shells = installed('dash', 'bash --posix', 'bash', 'busybox sh')
@@ -21,7 +22,7 @@ const bytes = (words: string[]) => Buffer.concat(words.map(word => Buffer.from(`
 const nasty = fc
   .array(fc.constantFrom(...'\'"\\\n\r\t$`!~*?[#-= \x01\x1b\x7fé💥a'))
   .map(parts => parts.join(''))
-const any = fc.string({ unit: 'binary', maxLength: 40 }).map(text => text.replaceAll('\0', ''))
+const any = fc.string({ unit: anyCodePoint, maxLength: 40 }).map(text => text.replaceAll('\0', ''))
 const words = fc.array(fc.oneof(any, nasty), { minLength: 1, maxLength: 40 })
 
 for (const shell of shells)

@@ -6,12 +6,13 @@ import { nearest } from '../../../../lib/errors/did-you-mean.ts'
 import { EXIT, type ExitCode, worst } from '../../../../lib/errors/exit-codes.ts'
 import { failed, Problem, toProblem } from '../../../../lib/errors/problem.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
+import { anyCodePoint } from '../../simulation/code-points.ts'
 
 test('a secret shows itself nowhere but when it is revealed', () => {
   fc.assert(
     fc.property(
       // Its first letter appears nowhere else in the output.
-      fc.string({ unit: 'binary', minLength: 8 }).map(text => `§${text}`),
+      fc.string({ unit: anyCodePoint, minLength: 8 }).map(text => `§${text}`),
       text => {
         const secret = new Secret(text)
         const holder = { secret, list: [secret], map: new Map([['key', secret]]) }

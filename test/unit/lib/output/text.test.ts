@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { unifiedDiff } from '../../../../lib/output/diff.ts'
 import { ago, bytes, displayWidth, listed, pad, plain, truncate, wrap } from '../../../../lib/util/text.ts'
+import { anyCodePoint } from '../../simulation/code-points.ts'
 
 test('wide characters take two columns, combining marks none', () => {
   for (const [text, width] of [
@@ -45,7 +46,7 @@ test('folding keeps every word and breaks none', () => {
 test('text from a host can neither move the cursor nor recolour the terminal', () => {
   assert.equal(plain('\x1b[31mred\x1b[0m\x1b]0;title\x07 \r\b\ta\u202eb'), 'red   ab')
   fc.assert(
-    fc.property(fc.string({ unit: 'binary' }), t =>
+    fc.property(fc.string({ unit: anyCodePoint }), t =>
       assert.doesNotMatch(plain(t), /[\0-\x09\x0b-\x1f\x7f-\x9f]/),
     ),
   )

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { type Incoming, resultReader } from '../../../../lib/ssh/protocol.ts'
+import { anyCodePoint } from '../../simulation/code-points.ts'
 
 const NONCE = 'c0ffee'
 type Piece = { code: number; stdout: string; stderr: string }
@@ -10,7 +11,7 @@ const wire = ({ code, stdout, stderr }: Piece) =>
   `${stdout}\n@${NONCE} stderr\n${stderr}\n@${NONCE} ${code} 5.00 5.00\n`
 
 const text = fc.oneof(
-  fc.string({ unit: 'binary', maxLength: 60 }),
+  fc.string({ unit: anyCodePoint, maxLength: 60 }),
   fc.constantFrom(
     '',
     '\n',
