@@ -31,8 +31,8 @@ const stop = (run: string, signal: NodeJS.Signals): void => {
 export const cleanUpOnSignal = (): void => {
   const run = `${homedir()}/labs`
   process.env['TEST_RUN'] = run
+  // The handler is synchronous, so that no further test starts.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-    // The handler is synchronous, so that no further test starts.
     process.on(signal, () => {
       console.error('\nStopping the tests')
       stop(run, 'SIGTERM')

@@ -1,5 +1,5 @@
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { availableParallelism, tmpdir } from 'node:os'
+import { availableParallelism, homedir } from 'node:os'
 import { join, relative, resolve } from 'node:path'
 import { $ } from 'zx'
 import { commandLine } from '../../lib/util/quote.ts'
@@ -9,6 +9,15 @@ import { failedFiles, unitFailures, unitSkips } from './failures.ts'
 
 /** bootstrap.sh does not install these programs, because their packages start a service. */
 const OPTIONAL = ['needs haproxy', 'needs promtool']
+
+/** Every core is busy, and few functions are hot. So V8 collects garbage less often, and optimizes less. */
+const V8_FLAGS = [
+  '--max-semi-space-size=32',
+  '--single-threaded-gc',
+  '--no-turbo-inlining',
+  // Later versions lack this flag.
+  ...(process.version.startsWith('v20.') ? ['--interrupt-budget=600000'] : []),
+]
 
 const testFiles = (path: string): string[] =>
   (statSync(path).isFile() ? [''] : readdirSync(path, { recursive: true }))
@@ -25,7 +34,7 @@ export const runUnitTests = async ({
 } = {}): Promise<Result> => {
   const files = paths.flatMap(testFiles)
   const timeoutSeconds = killAt === 'all' ? 10_800 : 1200
-  const folder = mkdtempSync(join(tmpdir(), 'unit-'))
+  const folder = mkdtempSync(join(homedir(), 'unit-'))
   // Node needs a tenth of a second to load extra CAs at each start, and no unit test uses the network.
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined, UNIT_CLAIMS: folder, KILL_AT: killAt }
   const run = $({ cwd: ROOT, nothrow: true, quiet: true, env })
@@ -35,7 +44,7 @@ export const runUnitTests = async ({
     Array.from({ length: processes }, async (_, index) => {
       const report = join(folder, `${index}.xml`)
       const { exitCode, stdout, stderr } =
-        await run`timeout ${timeoutSeconds} ${process.execPath} --max-semi-space-size=32 --single-threaded-gc --enable-source-maps --import tsx --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${files}`
+        await run`timeout ${timeoutSeconds} ${process.execPath} ${V8_FLAGS} --enable-source-maps --import ./test/runner/strip-types.js --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${files}`
       const failures = unitFailures(stdout, exitCode === 124 ? timeoutSeconds : undefined)
       if (exitCode !== 0 && !failures.length) failures.push(`Exit code ${exitCode}: ${stderr.slice(-1000)}`)
       const xml = textOf(report)

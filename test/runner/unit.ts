@@ -4,8 +4,8 @@ import { join, resolve } from 'node:path'
 import fc from 'fast-check'
 import { MISSING_PKI } from '../unit/simulation/missing-pki.ts'
 
-// `node --import tsx test/runner/unit.ts FILE…` runs test files in one process, because loading the modules takes most
-// of the time. Processes with the same folder in UNIT_CLAIMS share the files: the first that is free takes the next.
+// `unit.ts FILE…` runs test files in one process, because loading the modules takes most of the time.
+// Processes with the same folder in UNIT_CLAIMS share the files: the first that is free takes the next.
 
 // Each property starts from this seed, so its cases do not depend on the files that ran before.
 fc.configureGlobal({ seed: 1 })

@@ -20,7 +20,13 @@ test('a file that fails does not stop the next files, and uncaught errors and sk
     writeFileSync(`${folder}/${at}.mjs`, `import { after, test } from 'node:test'\n${code}`)
     return `${folder}/${at}.mjs`
   })
-  const words = ['--import', 'tsx', '--test-reporter=tap', 'test/runner/unit.ts', ...files]
+  const words = [
+    '--import',
+    './test/runner/strip-types.js',
+    '--test-reporter=tap',
+    'test/runner/unit.ts',
+    ...files,
+  ]
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined }
   const { status, stdout, stderr } = spawnSync(process.execPath, words, { cwd: ROOT, env, encoding: 'utf8' })
   assert.equal(status, 1)
@@ -42,7 +48,6 @@ test('each process draws the same cases, and the command to repeat names only th
       writeFileSync('${folder}/${name}', fc.sample(fc.nat()).join())
       test('a', () => { if (${name === 'fails'}) throw new Error() })`,
     )
-  writeFileSync(`${folder}/package.json`, '{ "type": "module" }')
   const env = { ...process.env, KILL_AT: 'all' }
   const { stdout } = spawnSync(process.execPath, [...ONLY_UNIT, folder], { cwd: ROOT, env, encoding: 'utf8' })
   assert.equal(readFileSync(`${folder}/fails`, 'utf8'), readFileSync(`${folder}/passes`, 'utf8'))
