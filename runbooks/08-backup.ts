@@ -122,3 +122,5 @@ export default runbook(
     else run.atEnd(backUpPki)
   },
 )
+
+export { formerDirectory }

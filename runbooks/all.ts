@@ -1,4 +1,4 @@
-import { notice, runbookCommand } from '../lib/errors/problem.ts'
+import { notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { type Cluster, onAll } from '../lib/steps/host.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
@@ -8,7 +8,7 @@ import startCluster from './04-cluster.ts'
 import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy, { confirmLostServices } from './07-haproxy.ts'
-import backup from './08-backup.ts'
+import backup, { formerDirectory } from './08-backup.ts'
 import clientAccess from './13-client-access.ts'
 import { clientNames } from './etcd/clients/access.ts'
 import { endpointsOf } from './etcd/clients/configuration.ts'
@@ -73,6 +73,7 @@ export default runbook(
     const formed = (await inspect(cluster)).members.filter(isInFormedCluster)
     const isNew = !formed.length
     const hadTls = !isNew && formed.every(({ tlsPhase }) => tlsPhase === 'tls')
+    await stopIf(formerDirectory(run))
     await confirmNewClientPort(run)
 
     await include(preflight, { membersWillStart: true })

@@ -72,6 +72,11 @@ taken_back() {
   on etcd3 sh -c 'ls /srv/backups/*/*.db /srv/metrics/etcd.prom'
   [ -z "$(on etcd3 find /opt/etcd/bin /var/lib/prometheus/node-exporter -mindepth 1)" ]
   each sh -c '! grep -r "^[^#]*/opt/etcd" /etc/systemd/system /etc/profile.d /usr/local/bin/etcdctls /srv/etcd/libexec'
+
+  # This looks like an old inventory.
+  alter
+  run -5 apply
+  follow 'ssh .* mv -T'
   taken_back
 }
 

@@ -11,6 +11,7 @@ import { fetchBackup } from './fetch.ts'
 import { backupsOn } from './manifest.ts'
 import { backupTimeout, runService } from './service.ts'
 import { noRoomForBackup } from './space.ts'
+import { oldBackupDirectory } from './unlisted.ts'
 
 /**
  * The step that runs the backup service once, on one of these hosts. It prefers a healthy follower, to keep load off the leader.
@@ -58,7 +59,12 @@ export const backUpAndFetch = async (run: Run, hosts: Host[]): Promise<Host> => 
   let path: string | undefined
   const fetch = async () => {
     const backup = (await backupsOn(member)).find(backup => !earlier.includes(backup.file))
-    if (!backup) throw failed('There is no new snapshot to fetch', { next: 'run the same command again' })
+    if (!backup) {
+      const cause = await oldBackupDirectory(run.cluster)
+      throw failed(cause?.message ?? 'There is no new snapshot to fetch', {
+        next: cause?.details.next ?? 'run the same command again',
+      })
+    }
     path = (await fetchBackup(member, backup, run.emit)).path
   }
   await run.changeLocally('Fetch the snapshot to this machine', fetch, dataTimeout(run.cluster))

@@ -4,6 +4,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import backup from '../../../../runbooks/08-backup.ts'
 import members from '../../../../runbooks/11-members.ts'
+import all from '../../../../runbooks/all.ts'
+import { backUpAndFetch } from '../../../../runbooks/etcd/backup/save.ts'
 import status from '../../../../runbooks/status.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { lose, secured } from '../../runbooks/promises/fixture.ts'
@@ -99,8 +101,20 @@ test('08-backup does not go back to a directory with older backups, but accepts 
   const w = await secured([], answering(answers))
   Object.assign(answers, savingElsewhere(manifestAt('09:00')))
   await assert.rejects(w.run(backup), OLD_DIRECTORY)
-  w.events.length = 0
-  await assert.rejects(w.run(members), OLD_DIRECTORY)
-  assert.equal(w.events.filter(({ event }) => event === 'step-start').length, 1)
+  for (const runbook of [members, all]) {
+    w.events.length = 0
+    await assert.rejects(w.run(runbook), OLD_DIRECTORY)
+    assert.equal(w.events.filter(({ event }) => event === 'step-start').length, 1)
+  }
   await w.run(backup, ['--dry-run'], { ...w.demo, backup: { ...w.demo.backup, directory: '/srv/third' } })
+})
+
+test('a backup that was saved to another directory is not fetched, and the error names the setting', async () => {
+  const answers = {}
+  const w = await secured([], answering(answers))
+  Object.assign(answers, savingElsewhere(manifestAt('09:00')), { 'directory=/var/backups': '' })
+  await assert.rejects(
+    w.run(run => backUpAndFetch(run, [run.members[1]!])),
+    { ...OLD_DIRECTORY, exit: 1 },
+  )
 })
