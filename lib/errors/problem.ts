@@ -115,8 +115,8 @@ export const toProblem = (
   { name, ownFile }: { name?: string; ownFile?: string } = {},
 ): Problem => {
   if (thrown instanceof Problem) {
-    const { exit, message, details, kind, stack } = thrown
-    if (!ownFile || !details.command || !stack?.includes(ownFile)) return thrown
+    const { exit, message, details, kind } = thrown
+    if (!ownFile || !details.command || !thrown.stack?.includes(ownFile)) return thrown
     return new Problem(exit, `${message}, at ${placesOf(thrown, ownFile).at(-1)}`, { ...details, kind })
   }
   const error = thrown instanceof Error ? thrown : new Error(String(thrown))

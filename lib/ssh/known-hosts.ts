@@ -1,4 +1,4 @@
-import { local$ } from '../util/local.ts'
+import { runLocally } from '../util/local.ts'
 import { linesOf } from '../util/text.ts'
 import { sshArguments } from './arguments.ts'
 import type { SshTarget } from './target.ts'
@@ -16,7 +16,7 @@ const ENTRY = new RegExp(`^# Host \\S+ found: line (\\d+).*\\n\\S+ \\S+ (${FINGE
  * ssh configuration. ssh's error output also names a file, but a server can write any text there.
  */
 export const knownKeys = (target: SshTarget): { name: string; keys: KnownKey[] } => {
-  const lines = linesOf(local$`ssh -G ${sshArguments(target, ':')}`.stdout)
+  const lines = linesOf(runLocally('ssh', '-G', sshArguments(target, ':')).stdout)
   const setting = (key: string) => lines.find(line => line.startsWith(`${key} `))?.slice(key.length + 1)
   const host = setting('hostname') ?? target.host
   const port = setting('port') ?? '22'
@@ -27,11 +27,13 @@ export const knownKeys = (target: SshTarget): { name: string; keys: KnownKey[] }
     ...(setting('globalknownhostsfile')?.split(' ') ?? []),
   ]
   const keys = files.flatMap(file =>
-    [...local$`ssh-keygen -l -F ${name} -f ${file}`.stdout.matchAll(ENTRY)].map(([, line, fingerprint]) => ({
-      file,
-      line: Number(line),
-      fingerprint: fingerprint!,
-    })),
+    [...runLocally('ssh-keygen', '-l', '-F', name, '-f', file).stdout.matchAll(ENTRY)].map(
+      ([, line, fingerprint]) => ({
+        file,
+        line: Number(line),
+        fingerprint: fingerprint!,
+      }),
+    ),
   )
   return { name, keys }
 }

@@ -1,19 +1,11 @@
-import { type SpawnSyncOptions, spawnSync } from 'node:child_process'
-import { $ } from 'zx'
-import { quote } from './quote.ts'
+import { spawnSync } from 'node:child_process'
 
-/** zx ignores the timeout of a synchronous command. */
-const withTimeout = (command: string, words: string[], options: SpawnSyncOptions) =>
-  spawnSync(command, words, { ...options, timeout: 10_000 })
-
-/** zx's `$` for a short read on the operator's machine, also in a dry run. It is synchronous, needs no bash, and does not throw. */
-export const local$ = $({
-  sync: true,
-  nothrow: true,
-  quiet: true,
-  stdio: 'pipe',
-  shell: '/bin/sh',
-  prefix: 'exec ',
-  quote,
-  spawnSync: withTimeout as typeof spawnSync,
-})
+/**
+ * Runs a short read on the operator's machine, also in a dry run. It does not throw, and ends the program after 10 s.
+ * zx's `$` reads a stack trace, so on Node 20 it would make every run decode the source map.
+ */
+export const runLocally = (program: string, ...words: (string | string[])[]) => {
+  const { status, stdout, stderr } = spawnSync(program, words.flat(), { encoding: 'utf8', timeout: 10_000 })
+  // Both are null if the program is missing.
+  return { ok: status === 0, stdout: stdout ?? '', stderr: stderr ?? '' }
+}

@@ -2,7 +2,7 @@ import { realpathSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import type { Commit } from '../../../lib/output/events.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
-import { local$ } from '../../../lib/util/local.ts'
+import { runLocally } from '../../../lib/util/local.ts'
 import { CHECKOUT } from './checkout.ts'
 
 /** Without the lock on the index, a run cannot make the operator's own git command fail. */
@@ -17,7 +17,7 @@ export const commitOf = (file: string, neighbours: string[] = []): Commit | unde
   const path = attempt(() => realpathSync(file))
   if (!path) return
   const words = ['-c', 'status.relativePaths', '-c', 'core.quotePath=false', ...STATUS.split(' '), '--']
-  const { ok, stdout } = local$`git -C ${dirname(path)} ${words} ${basename(path)} ${neighbours}`
+  const { ok, stdout } = runLocally('git', '-C', dirname(path), words, basename(path), neighbours)
   if (!ok) return
   // See “Porcelain Format Version 2” in git-status(1): `#` is a header, `?` is untracked, and `!` is ignored.
   const lines = stdout.trimEnd().split('\n')

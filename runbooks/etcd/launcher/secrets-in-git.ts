@@ -2,7 +2,7 @@ import { basename, dirname } from 'node:path'
 import { type Problem, warning } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
-import { local$ } from '../../../lib/util/local.ts'
+import { runLocally } from '../../../lib/util/local.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
 import { CA_KINDS, caPaths } from '../pki/ca.ts'
@@ -13,7 +13,8 @@ const isExposed = memoize(path => {
   const text = attempt(() => textOf(path))
   if (!text || /^(-----BEGIN |Proc-Type: 4,)ENCRYPTED/m.test(text)) return false
   const pattern = `:(literal,attr:!filter)${basename(path)}`
-  return !!local$`git -C ${dirname(path)} ls-files --cached --others --exclude-standard ${pattern}`.stdout
+  const list = ['ls-files', '--cached', '--others', '--exclude-standard', pattern]
+  return !!runLocally('git', '-C', dirname(path), list).stdout
 })
 
 /** A warning for each password or unencrypted key that the inventory names, and that git does not ignore. */

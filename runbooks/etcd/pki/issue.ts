@@ -1,5 +1,6 @@
 import { createPublicKey, type KeyObject, randomBytes, sign, X509Certificate } from 'node:crypto'
-import forge from 'node-forge'
+import { createRequire } from 'node:module'
+import type forge from 'node-forge'
 import { failed, usage } from '../../../lib/errors/problem.ts'
 import { command } from '../../../lib/util/quote.ts'
 import type { Ca } from './ca.ts'
@@ -19,7 +20,8 @@ declare module 'node-forge' {
   }
 }
 
-const { asn1, pki } = forge
+// esbuild would move an import of a package to the start of the bundle.
+const { asn1, pki }: typeof forge = createRequire(import.meta.url)('node-forge')
 const { Class, Type } = asn1
 /** The default, PrintableString, allows only ASCII. The cast works around a wrong type in forge. */
 const UTF8 = Type.UTF8 as number as forge.asn1.Class
