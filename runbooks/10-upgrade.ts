@@ -30,7 +30,7 @@ import { isMixed, unfinishedUpgrade } from './etcd/cluster/versions.ts'
 import { notServing, raisedAlarms } from './etcd/cluster/writes.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { keptVersion } from './etcd/health/minor-version.ts'
-import { minor, minorNumber } from './etcd/inventory/releases.ts'
+import { minor, minorNumber, supports } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { metricsPortWithoutFirewall } from './etcd/network/firewall/firewall.ts'
 import { wouldMoveMembers } from './etcd/service/pending-endpoints.ts'
@@ -171,10 +171,9 @@ async function upgrade(run: Run<'back' | 'canary'>, service: Service) {
   const followers = planned.filter(member => !last.includes(member))
   await rolling('Upgrade followers', members, settingsFor(followers), service)
 
-  const rollback =
-    minorNumber(version) < 6
-      ? 'you can only go back by restoring a snapshot, which loses all later writes'
-      : 'going back needs a downgrade of the whole cluster, with every member healthy'
+  const rollback = supports(version, 'downgrade')
+    ? 'going back needs a downgrade of the whole cluster, with every member healthy'
+    : 'you can only go back by restoring a snapshot, which loses all later writes'
   const question = `Simple rollback ends with this last member. Afterwards ${rollback}. Upgrade ${names(last)} to etcd ${version} now?`
   await rolling('Upgrade the last member (simple rollback ends here)', last, memberSettings, {
     ...service,

@@ -1,10 +1,36 @@
+import { refused } from '../../../lib/errors/problem.ts'
 import { count } from '../../../lib/util/text.ts'
 import { whereToGetChecksum } from './checksums.ts'
 
 /** The newest patch release of 3.6 with a confirmed checksum: see docs/inventory.md. */
 export const DEFAULT_VERSION = '3.6.17'
-/** The newest known patch release of each minor version. */
-const NEWEST = ['3.4.45', '3.5.36', '3.6.17', '3.7.4']
+
+type MinorVersion = {
+  /** The newest known patch release. */
+  newest: string
+  /** Earlier patch releases can corrupt data, so the inventory refuses them. */
+  oldest: string
+  /** The oldest release from which an upgrade reaches this minor version (etcd docs, "Upgrade"). */
+  upgradeFrom: string
+  /** If etcd has ended its support: the bugs that stay, as a sentence. */
+  neverFixed?: string
+}
+
+/** The supported minor versions, oldest first. See “Add a version of etcd” in CONTRIBUTING.md. */
+export const MINOR_VERSIONS: Record<string, MinorVersion> = {
+  '3.4': {
+    newest: '3.4.45',
+    oldest: '3.4.0',
+    upgradeFrom: '3.3.0',
+    // v3.4.45 has the code that GHSA-xg4h-6gfc-h4m8 and pull request 22386 fix in 3.5.
+    neverFixed: 'In all its releases, a client can read other keys and make itself root',
+  },
+  '3.5': { newest: '3.5.36', oldest: '3.5.3', upgradeFrom: '3.4.0' },
+  '3.6': { newest: '3.6.17', oldest: '3.6.0', upgradeFrom: '3.5.26' },
+  '3.7': { newest: '3.7.4', oldest: '3.7.0', upgradeFrom: '3.6.11' },
+}
+const MINORS = Object.keys(MINOR_VERSIONS)
+const SUPPORTED = `${MINORS[0]} to ${MINORS.at(-1)}`
 
 /** Features, with the first release of each minor version that has them (etcd's CHANGELOG-3.4 to -3.7). */
 const SINCE = {
@@ -33,6 +59,18 @@ const SINCE = {
   v3Discovery: ['3.6.0'],
   /** etcdctl warns if ETCDCTL_API is set. */
   oneApi: ['3.6.0'],
+  /** `etcdctl downgrade` converts the data to the format of the previous minor version. */
+  downgrade: ['3.6.0'],
+  /** The v2 API is removed, and etcd does not start with its keys or requests. */
+  noV2Api: ['3.6.0'],
+  /** After a change of the minor version, etcd may not start without a recent raft snapshot. */
+  startsFromRaftSnapshot: ['3.6.0'],
+  /** etcdctl can send more than 2 MiB. */
+  largeRequests: ['3.6.0'],
+  /** A new password is hashed before it enters raft. Earlier releases ignore that hash. */
+  hashedPasswords: ['3.5.0'],
+  /** etcd may fail on the v2 requests that 3.5 members have added to the log. */
+  noV2Replay: ['3.7.0'],
   /** `discovery` is silently ignored, so each member would start its own cluster. */
   onlyV3Discovery: ['3.7.0'],
 }
@@ -90,8 +128,18 @@ export const minorNumber = (version: string): number => Number(version.split('.'
 const withSameMinor = (releases: readonly string[], version: string) =>
   releases.find(release => minor(release) === minor(version))
 
-/** The newest release of a minor version that these runbooks know. */
-export const newestOf = (minor: string): string => withSameMinor(NEWEST, minor) ?? minor
+const isKnown = (version: string) => MINORS.includes(minor(version))
+
+/** The row of a version, such as `3.5` or `3.5.30`. @throws Problem exit 5 if the table lacks it */
+export const minorVersionOf = (version: string): MinorVersion => {
+  if (isKnown(version)) return MINOR_VERSIONS[minor(version)]!
+  throw refused(`etcd ${minor(version)} is needed, but these runbooks support ${SUPPORTED}`, {
+    next: `use a version of the runbooks that supports etcd ${minor(version)}`,
+  })
+}
+
+/** The newest known release of a minor version. @throws as `minorVersionOf` */
+export const newestOf = (version: string): string => minorVersionOf(version).newest
 
 /** Whether the version has a change. `firstReleases` has the first release of each minor version with it, oldest first. */
 export const isAtLeast = (version: string, firstReleases: string[]): boolean =>
@@ -103,45 +151,40 @@ export const supports = (version: string, what: keyof typeof SINCE): boolean =>
 
 /** The error for an unsupported version, or the warning for a version with known bugs. */
 export const checkVersion = (version: string): { refuse?: string; warn?: string; brief?: string } => {
-  const newest = withSameMinor(NEWEST, version)
   if (/^v\d/.test(version)) return { refuse: `write the version without the v: ${version.slice(1)}` }
   if (!parseVersion(version))
     return {
-      refuse: `\`${version}\` is not a released etcd version: write all three numbers, such as ${newest ?? DEFAULT_VERSION}`,
+      refuse: `\`${version}\` is not a released etcd version: write all three numbers, such as ${isKnown(version) ? newestOf(version) : DEFAULT_VERSION}`,
     }
-  if (!newest) {
-    const age = compareVersions(version, '3.4.0') < 0 ? 'too old for' : 'newer than'
+  if (!isKnown(version)) {
+    const age = compareVersions(version, DEFAULT_VERSION) < 0 ? 'too old for' : 'newer than'
     return {
-      refuse: `etcd ${version} is ${age} these runbooks, which support 3.4 to 3.7: use ${DEFAULT_VERSION}`,
+      refuse: `etcd ${version} is ${age} these runbooks, which support ${SUPPORTED}: use ${DEFAULT_VERSION}`,
     }
   }
+  const { newest, oldest, neverFixed } = minorVersionOf(version)
   const unfixed = KNOWN_BUGS.map(({ fixed, text }) => ({ fix: withSameMinor(fixed, version), text })).filter(
     ({ fix }) => fix && compareVersions(version, fix) < 0,
   )
   const bugs = unfixed.map(({ fix, text }) => `${text} (fixed in ${fix})`)
-  if (minor(version) === '3.5' && compareVersions(version, '3.5.3') < 0)
+  if (compareVersions(version, oldest) < 0)
     return {
       refuse: [
         `etcd ${version} can corrupt data: ${bugs[0]}: use ${newest}`,
         ...whereToGetChecksum(newest),
       ].join('. '),
     }
-  const isRetired = minor(version) === '3.4'
-  if (!isRetired && !bugs.length) return {}
-  const brief = isRetired
-    ? 'etcd 3.4 gets no more fixes: plan the upgrade to 3.5'
+  if (!neverFixed && !bugs.length) return {}
+  const brief = neverFixed
+    ? `etcd ${minor(version)} gets no more fixes: plan the upgrade to 3.${minorNumber(version) + 1}`
     : `etcd ${version} has ${count(bugs.length, 'serious bug')}: use ${newest}`
-  // v3.4.45 has the code that GHSA-xg4h-6gfc-h4m8 and pull request 22386 fix in 3.5.
-  const neverFixed = isRetired
-    ? ['In all its releases, a client can read other keys and make itself root']
-    : []
   return {
     brief,
     warn: [
       brief,
-      ...neverFixed,
+      ...(neverFixed ? [neverFixed] : []),
       ...unfixed.map(({ fix, text }) => `Before ${fix}, ${text}`),
-      ...(isRetired ? [] : whereToGetChecksum(newest)),
+      ...(neverFixed ? [] : whereToGetChecksum(newest)),
     ].join('. '),
   }
 }

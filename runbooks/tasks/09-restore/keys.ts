@@ -14,7 +14,7 @@ import { currentQuota, fitsQuota, raiseQuota } from '../../etcd/cluster/quota.ts
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
-import { minorNumber } from '../../etcd/inventory/releases.ts'
+import { supports } from '../../etcd/inventory/releases.ts'
 import {
   createWorkspace,
   removeScratchEtcd,
@@ -349,7 +349,7 @@ async function unwrittenKeys(scratch: Workspace, planned: number, again: Advice)
   const { requestBytes } = await endpointFor(scratch)
   const sizes = linesOf(await host.text(`${directory}/request-bytes`)).map(Number)
   const needed = Math.max(requestBytes, ...sizes)
-  const canSend = Math.max(...sizes) < MAX_SENT || minorNumber(host.cluster.etcd.version) >= 6
+  const canSend = Math.max(...sizes) < MAX_SENT || supports(host.cluster.etcd.version, 'largeRequests')
   return failed(`Skipped ${count(oversized.total, 'key')} above the request limit`, {
     output: oversized.keys.join('\n'),
     because:

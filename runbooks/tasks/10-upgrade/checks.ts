@@ -7,11 +7,15 @@ import { sh } from '../../../lib/steps/script.ts'
 import { type ClusterState, type Member, serving } from '../../etcd/cluster/state.ts'
 import { runningVersions } from '../../etcd/cluster/versions.ts'
 import { dataDirectory, revokedFile } from '../../etcd/inventory/paths.ts'
-import { compareVersions, minor, minorNumber, newestOf } from '../../etcd/inventory/releases.ts'
+import {
+  compareVersions,
+  minor,
+  minorNumber,
+  minorVersionOf,
+  newestOf,
+  supports,
+} from '../../etcd/inventory/releases.ts'
 import { hasFrequentSnapshots } from './raft-snapshot.ts'
-
-/** The oldest release from which each minor version can be reached (etcd docs, "Upgrade"). */
-const OLDEST_SOURCE: Record<string, string> = { '3.6': '3.5.26', '3.7': '3.6.11' }
 
 /** The lowest version of all serving members. */
 export const oldestVersion = (state: ClusterState): string | undefined =>
@@ -47,14 +51,14 @@ export const unsupportedVersionChange = (state: ClusterState, back: boolean): Pr
 
 const unsupportedUpgrade = (running: string, wanted: string): Problem | undefined => {
   const stops: string[] = []
-  for (let n = minorNumber(running) + 1; n < minorNumber(wanted); n++) stops.push(`${newestOf(`3.${n}`)}`)
+  for (let n = minorNumber(running) + 1; n < minorNumber(wanted); n++) stops.push(newestOf(`3.${n}`))
   if (stops.length)
     return refused(`An upgrade from etcd ${running} to ${wanted} must go through ${stops.join(' and ')}`, {
       because: 'the members of a cluster can be at most one minor version apart',
       next: `set etcd.version to ${stops[0]} and upgrade, then repeat with ${[...stops.slice(1), wanted].join(' and ')}`,
     })
-  const needed = OLDEST_SOURCE[minor(wanted)]
-  if (minor(wanted) === minor(running) || !needed || compareVersions(running, needed) >= 0) return
+  const needed = minorVersionOf(wanted).upgradeFrom
+  if (minor(wanted) === minor(running) || compareVersions(running, needed) >= 0) return
   return refused(`etcd ${running} is too old for an upgrade to ${minor(wanted)}`, {
     because: `${minor(wanted)} may not start with the data of a release before ${needed}`,
     next: [
@@ -74,7 +78,7 @@ const unsupportedDowngrade = (older: string, newer: string, wanted: string): Pro
       next: `set etcd.version to ${older}`,
     })
   const message = `etcd ${older} cannot be downgraded to ${wanted}`
-  if (minorNumber(older) < 6)
+  if (!supports(older, 'downgrade'))
     return refused(message, {
       because: 'only etcd 3.6 and later can convert their data to an older format',
       next: `set etcd.version to ${older}; or restore a snapshot from before the upgrade (docs/restore.md)`,
@@ -86,10 +90,13 @@ const unsupportedDowngrade = (older: string, newer: string, wanted: string): Pro
     })
 }
 
+const endsV2Api = (running: string, wanted: string) =>
+  !supports(running, 'noV2Api') && supports(wanted, 'noV2Api')
+
 /** A setting of a 3.5 member that breaks etcd 3.6. */
 export const incompatibleSetting = async (member: Member): Promise<Problem | undefined> => {
   const { name, cluster, status, settings = {} } = member
-  if (!status || minor(status.version) !== '3.5' || minor(cluster.etcd.version) !== '3.6') return
+  if (!status || !endsV2Api(status.version, cluster.etcd.version)) return
   if (settings['enable-v2'] === 'true')
     return refused(`${name} serves the v2 API, which etcd 3.6 no longer has`, {
       because: 'etcd 3.6 does not start with v2 requests in its write-ahead log',
@@ -111,7 +118,7 @@ export const incompatibleSetting = async (member: Member): Promise<Problem | und
 /** Keys of the v2 API in the newest raft snapshot of a 3.5 member (etcd docs, "Upgrade etcd from v3.5 to v3.6"). */
 export const v2Keys = async (member: Member): Promise<Problem | undefined> => {
   const { name, cluster, status, output } = member
-  if (!status || minor(status.version) !== '3.5' || minor(cluster.etcd.version) !== '3.6') return
+  if (!status || !endsV2Api(status.version, cluster.etcd.version)) return
   const key = await output(
     sh`first_v2_key ${dataDirectory(cluster, member)} || read_failed 'the search for v2 keys'`,
   )
@@ -132,8 +139,8 @@ export const v2Keys = async (member: Member): Promise<Problem | undefined> => {
 
 /** Warns if the cluster may have users. 3.4 ignores a password that 3.5 has hashed (etcd docs, "Upgrade etcd from 3.4 to 3.5"). */
 export const passwordsAtRisk = async (state: ClusterState): Promise<Problem | undefined> => {
-  const versions = [...runningVersions(state), state.etcd.version].map(minor)
-  if (!versions.includes('3.4') || !versions.includes('3.5')) return
+  const hashes = [...runningVersions(state), state.etcd.version].map(one => supports(one, 'hashedPasswords'))
+  if (!hashes.includes(true) || !hashes.includes(false)) return
   const authRevision = sh`metrics ${state.etcd.metricsPort} 's/^etcd_debugging_auth_revision //p'`
   const withUsers = await hostsWhere(serving(state), async member => {
     const revision = await member.output(authRevision)

@@ -8,7 +8,7 @@ import { linesOf, names } from '../../../lib/util/text.ts'
 import { type ClusterState, inspectMember, type Member, serving } from '../../etcd/cluster/state.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
 import { dataDirectory, ETCD_USER, startedLink } from '../../etcd/inventory/paths.ts'
-import { minorNumber } from '../../etcd/inventory/releases.ts'
+import { minor, supports } from '../../etcd/inventory/releases.ts'
 
 /** A command that prints the raft snapshots written since the member started, and fails if there is none. */
 export const hasRaftSnapshot = (host: Host): Script =>
@@ -16,15 +16,16 @@ export const hasRaftSnapshot = (host: Host): Script =>
 
 const needsSnapshot = async (member: Member): Promise<boolean> => {
   const { cluster: state, status } = member
-  const target = minorNumber(state.etcd.version)
-  if (!status || target < 6 || minorNumber(status.version) === target) return false
+  const target = state.etcd.version
+  if (!status || !supports(target, 'startsFromRaftSnapshot') || minor(status.version) === minor(target))
+    return false
 
   // The names start with the raft term and index.
   const newest = linesOf(await member.output(hasRaftSnapshot(member)))
     .filter(isPath)
     .sort()
     .at(-1)
-  if (!newest || target === 6) return !newest
+  if (!newest || !supports(target, 'noV2Replay')) return !newest
 
   // Each start of any 3.5 member has added a log entry that etcd 3.7.0 to 3.7.3 cannot replay.
   const written = (await member.file(newest))?.modified ?? 0

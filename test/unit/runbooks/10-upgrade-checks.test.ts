@@ -26,6 +26,7 @@ const paths: [running: string, wanted: string, back: boolean, refusal?: RegExp][
   ['3.6.17', '3.6.17', false],
   ['3.4.23', '3.7.4', false, /go through 3.5.36 and 3.6.17: set etcd.version to 3.5.36/],
   ['3.5.25 3.5.33', '3.6.17', false, /3.5.25 is too old.*3.5.36, and run:\nzx runbooks\/all.ts/],
+  ['3.6.10', '3.7.4', false, /3.6.10 is too old/],
   ['3.6.17', '3.5.33', false, /which is older.*10-upgrade.ts --back/],
   ['3.6.17', '3.5.33', true],
   ['3.5.33 3.6.17', '3.5.33', true],

@@ -3,10 +3,13 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { expectedSha256, SHA256SUMS } from '../../../../runbooks/etcd/inventory/checksums.ts'
+import { keysOf } from '../../../../runbooks/etcd/inventory/etcd-keys.ts'
 import {
   checkVersion,
   compareVersions,
+  MINOR_VERSIONS,
   minor,
+  minorVersionOf,
   supports,
 } from '../../../../runbooks/etcd/inventory/releases.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -139,4 +142,17 @@ test('every pinned sum is a distinct sha256 of a version that may be installed',
     return sum
   })
   assert.equal(new Set(sums).size, lines.length)
+})
+
+test('each minor version has an upgrade from its predecessor, settings, and a checksum unless it is retired', () => {
+  for (const [name, { newest, oldest, upgradeFrom, neverFixed }] of Object.entries(MINOR_VERSIONS)) {
+    const previous = `3.${Number(name.slice(2)) - 1}`
+    assert.deepEqual([newest, oldest, upgradeFrom].map(minor), [name, name, previous])
+    assert.ok(keysOf(newest).includes('data-dir'), `etcd-keys.ts lacks ${name}`)
+    assert.ok(neverFixed || SHA256SUMS.includes(`etcd-v${name}.`), `checksums.ts lacks ${name}`)
+  }
+})
+
+test('a minor version without a row is an error', () => {
+  assert.throws(() => minorVersionOf('3.99.0'), { exit: 5, message: /etcd 3\.99 is needed/ })
 })
