@@ -18,7 +18,7 @@ export const summaryOf = (results: Results): string => {
     `- **Nothing to change:** ${speed('noop')}`,
     `- **A rolling restart** adds ${shown('roll_added_s')} s to each member's own restart. Writes paused for at most ${shown('roll_gap_worst_ms')} ms.`,
     `  With ${TARGET_GB} GB, the longest pause was ${shown('large_roll_gap_ms')} ms.`,
-    `- **The scheduled backup** of ${TARGET_GB} GB paused writes for ${shown('scheduled_gap_ms')} ms in the median run.`,
+    `- **The scheduled backup** of ${TARGET_GB} GB paused writes for ${shown('scheduled_gap_ms')} ms in the median run, and \`08-backup --now\` for ${shown('now_gap_ms')} ms.`,
     ...missed.map(
       target =>
         `- **Missed target:** ${shown(target.ratio)} instead of ${aimOf(target)} for “${target.means}” (${target.database ?? 'almost empty'}).`,

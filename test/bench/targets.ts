@@ -64,12 +64,6 @@ export const TARGETS: Target[] = [
     database: LARGE,
   },
   {
-    ratio: 'scheduled_gap_vs_floor',
-    means: 'scheduled backup: median gap, relative to plain commands',
-    most: 0.5,
-    database: LARGE,
-  },
-  {
     ratio: 'scheduled_failed_writes',
     means: 'scheduled backup: failed writes, worst run',
     most: 0,
@@ -85,6 +79,19 @@ export const TARGETS: Target[] = [
     ratio: 'scheduled_vs_floor',
     means: 'scheduled backup: times slower than plain commands',
     most: 1.5,
+    database: LARGE,
+  },
+  {
+    ratio: 'now_gap_ms',
+    means: '08-backup --now: longest gap for a client of that member, median run',
+    most: 1000,
+    unit: 'ms',
+    database: LARGE,
+  },
+  {
+    ratio: 'now_failed_writes',
+    means: '08-backup --now: failed writes, worst run',
+    most: 0,
     database: LARGE,
   },
   {

@@ -1,3 +1,4 @@
+import { mkdtemp, rm } from 'node:fs/promises'
 import { bytes } from '../../../lib/util/text.ts'
 import { program, withLab } from '../../reliability/lab.ts'
 import { identityFor } from '../../reliability/load/endpoints.ts'
@@ -9,13 +10,17 @@ import { type Database, databaseOf, SNAPSHOT_COUNT } from './database.ts'
 import { withExtraDisk } from './members.ts'
 import { startWriters, type Writers } from './writers.ts'
 
+/** `fetchTo` is in memory, because a real operator's machine does not share the members' disk. */
+type FetchingCluster = BenchCluster & { fetchTo: string }
+
 /** A running cluster whose database can be filled, with clients that write through its load balancer. */
-export type BusyCluster = BenchCluster & { database: Database; writers: Writers }
+export type BusyCluster = FetchingCluster & { database: Database; writers: Writers }
 
 /** Provides such a cluster during `use`. */
 export const withBusyCluster = <T>(name: string, use: (setting: BusyCluster) => Promise<T>): Promise<T> =>
   withLab(name, THREE_AND_ONE, async lab => {
-    const setting = await benchCluster(lab)
+    const fetchTo = await mkdtemp(`/dev/shm/${name}-`)
+    const setting = { ...(await benchCluster(lab)), fetchTo }
     await timed(chain(await changedInventory(setting)))
     const identity = (await identityFor(setting.cluster))!
     const writers = startWriters(setting.cluster, identity)
@@ -23,26 +28,24 @@ export const withBusyCluster = <T>(name: string, use: (setting: BusyCluster) => 
       return await use({ ...setting, database: databaseOf(setting.cluster, identity), writers })
     } finally {
       await writers.stop()
+      await rm(fetchTo, { recursive: true, force: true })
     }
   })
-
-/** Where 08-backup puts its copies. */
-export const fetchDirectory = ({ scratch }: BenchCluster) => `${scratch}/backups`
 
 let inventories = 0
 
 /** The quota differs each time, which causes a rolling restart. No scheduled backup disturbs a measurement. */
-const changedInventory = (setting: BenchCluster) =>
+const changedInventory = (setting: FetchingCluster) =>
   inventoryWith(setting.lab, setting.scratch, cluster => {
     cluster.etcd.config = {
       'quota-backend-bytes': 8 * 2 ** 30 - ++inventories,
       'snapshot-count': SNAPSHOT_COUNT,
     }
-    cluster.backup = { fetchTo: fetchDirectory(setting), schedule: 'yearly', keepHourly: 1, keepDaily: 1 }
+    cluster.backup = { fetchTo: setting.fetchTo, schedule: 'yearly', keepHourly: 1, keepDaily: 1 }
   })
 
 /** Returns a function that makes the commands of one round. With them, 04-cluster restarts every member once. */
-export const newRound = async (setting: BenchCluster) => {
+export const newRound = async (setting: FetchingCluster) => {
   const inventory = await changedInventory(setting)
   return (name: string, ...flags: string[]) => runbook(name, inventory, '--json', ...flags)
 }

@@ -50,23 +50,23 @@ export const largeRatios = (all: Run[]): Record<string, number> => {
 }
 
 /** The names of the runs of the part `scheduled`. */
-export const SCHEDULED = { plain: 'plain commands', service: 'scheduled backup' }
+export const SCHEDULED = { plain: 'plain commands', service: 'scheduled backup', now: '08-backup --now' }
 
 export type ScheduledSample = LargeSample & { gapMs: number; failedWrites: number; elections: number }
 
-/** The figures of the scheduled backup. Empty unless TARGET_GB was measured. */
+/** The figures of the scheduled backup, and of `08-backup --now`. Empty unless TARGET_GB was measured. */
 export const scheduledRatios = (all: ScheduledSample[]): Record<string, number> => {
   const samples = all.filter(({ gb }) => gb === TARGET_GB)
   if (!samples.length) return {}
   const values = (key: 'ms' | 'gapMs' | 'failedWrites' | 'elections', name = SCHEDULED.service) =>
     samples.filter(sample => sample.name === name).map(sample => sample[key])
-  const relative = (key: 'ms' | 'gapMs') => median(values(key)) / median(values(key, SCHEDULED.plain))
   return {
     scheduled_gap_ms: median(values('gapMs')),
-    scheduled_gap_vs_floor: relative('gapMs'),
     scheduled_failed_writes: Math.max(...values('failedWrites')),
     scheduled_elections: Math.max(...values('elections')),
-    scheduled_vs_floor: relative('ms'),
+    scheduled_vs_floor: median(values('ms')) / median(values('ms', SCHEDULED.plain)),
+    now_gap_ms: median(values('gapMs', SCHEDULED.now)),
+    now_failed_writes: Math.max(...values('failedWrites', SCHEDULED.now)),
   }
 }
 

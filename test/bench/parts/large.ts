@@ -1,10 +1,9 @@
-import { mkdir, rm } from 'node:fs/promises'
-import { glob } from 'zx'
+import { rm } from 'node:fs/promises'
+import { fs, glob } from 'zx'
 import { bytes } from '../../../lib/util/text.ts'
 import { dataDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
-import { program } from '../../reliability/lab.ts'
 import { floorBackup, floorRestore } from '../commands.ts'
-import { type BusyCluster, fetchDirectory, measureWork, newRound, withBusyCluster } from '../large/cluster.ts'
+import { type BusyCluster, measureWork, newRound, withBusyCluster } from '../large/cluster.ts'
 import { type LargeSample, largeRatios, largeRuns, TARGET_GB, WORK } from '../large/figures.ts'
 import { diskUsage, evictDatabases, peakMemory } from '../large/members.ts'
 import type { Command, Timed } from '../measure.ts'
@@ -45,8 +44,7 @@ const untilStep = ({ said, startedAt }: Timed, title: string): number => {
 }
 
 const measureSize = async (bench: Bench, setting: BusyCluster, gb: number) => {
-  const { lab, cluster, sshConfig, database } = setting
-  const fetched = fetchDirectory(setting)
+  const { lab, cluster, sshConfig, database, fetchTo: fetched } = setting
   const command = await newRound(setting)
   const confirmed = ['--confirm-cluster', cluster.name]
   const ours = (name: string, ...flags: string[]) => command(name, '--yes', ...flags)
@@ -67,7 +65,6 @@ const measureSize = async (bench: Bench, setting: BusyCluster, gb: number) => {
   await measure(WORK.roll, ours('04-cluster'), 3)
 
   // Each member has just read its database, so both backups have a warm cache.
-  await mkdir(fetched, { recursive: true, mode: 0o700 })
   await measure(WORK.plainBackup, floorBackup(setting, (await database.follower()).name, `${fetched}/plain`))
   await Promise.all([rm(`${fetched}/plain`), removeOnMembers('/var/backups/plain')])
   const backup = await measure(WORK.backup, ours('08-backup', '--now'), 1)
@@ -89,17 +86,14 @@ const measureSize = async (bench: Bench, setting: BusyCluster, gb: number) => {
     await measure(WORK.defragmentation, ours('14-maintenance'), 3)
   }
 
-  // The restore is last, because it brings the deleted keys back for the next size. Both restores read a cached file.
-  const cacheSnapshot = () => program('dd', [`if=${snapshot}`, 'of=/dev/null', 'bs=1M'])
-  await cacheSnapshot()
+  // The restore is last, because it brings the deleted keys back for the next size.
   await measure(WORK.plainRestore, floorRestore(setting, snapshot))
   await removeOnMembers('/var/backups/plain')
-  await cacheSnapshot()
   const restore = await measure(WORK.restore, ours('09-restore', '--snapshot', snapshot, ...confirmed), 3)
   const ms = untilStep(restore, 'Stop all members')
   bench.tell(WORK.preparation, ms)
   samples.push({ name: WORK.preparation, gb, ms })
-  await Promise.all([rm(fetched, { recursive: true }), removeOnMembers('/var/lib/etcd/*.before-*')])
+  await Promise.all([fs.emptyDir(fetched), removeOnMembers('/var/lib/etcd/*.before-*')])
 
   bench.say(`each member: data directory ${bytes(data)}, peak RSS ${bytes(memory)}`)
   const extraDisk = Math.max(backup.extraDisk, restore.extraDisk)

@@ -1,7 +1,7 @@
 import { glob } from 'zx'
 import { bytes } from '../../../lib/util/text.ts'
 import { floorBackup } from '../commands.ts'
-import { type BusyCluster, fetchDirectory, measureWork, newRound, withBusyCluster } from '../large/cluster.ts'
+import { type BusyCluster, measureWork, newRound, withBusyCluster } from '../large/cluster.ts'
 import { keyOf } from '../large/database.ts'
 import { WORK } from '../large/figures.ts'
 import type { Command } from '../measure.ts'
@@ -68,7 +68,7 @@ const measureAll = async (bench: Bench, setting: BusyCluster) => {
   await measure(WORK.plainBackup, floorBackup(setting, follower.name, `${setting.scratch}/plain`))
   await setting.lab.on(follower.name, ['rm', '-r', '/var/backups/plain'])
   await measure(WORK.backup, ours('08-backup', '--now', '--yes'), 1)
-  const snapshot = (await glob('**/*.db', { cwd: fetchDirectory(setting), absolute: true }))[0]!
+  const snapshot = (await glob('**/*.db', { cwd: setting.fetchTo, absolute: true }))[0]!
 
   const count = `bash -lc 'etcdctl get "" --prefix --limit=1 --consistency=s --command-timeout=1m'`
   await measure(COUNT, await onFollower(count))

@@ -1,7 +1,8 @@
+import { fs } from 'zx'
 import { program } from '../../reliability/lab.ts'
 import { identityFor } from '../../reliability/load/endpoints.ts'
 import { floorScheduledBackup } from '../commands.ts'
-import { withBusyCluster } from '../large/cluster.ts'
+import { newRound, withBusyCluster } from '../large/cluster.ts'
 import { largeRuns, SCHEDULED, type ScheduledSample, scheduledRatios } from '../large/figures.ts'
 import { startWriters } from '../large/writers.ts'
 import { timed } from '../measure.ts'
@@ -18,16 +19,20 @@ export const scheduled: Part = bench =>
     const identity = (await identityFor(cluster))!
     const gb = bench.sizes.at(-1)!
     await database.growTo(gb * 1e9)
+    const runbook = await newRound(setting)
 
     const samples: ScheduledSample[] = []
     for (const role of bench.quick ? ROLES.slice(0, 2) : ROLES)
-      for (const name of [SCHEDULED.plain, SCHEDULED.service]) {
+      for (const name of Object.values(SCHEDULED)) {
         await program('sync', ['-f', scratch])
         const member = await database[role]()
-        const command =
-          name === SCHEDULED.plain
-            ? floorScheduledBackup(setting, member.name)
-            : { words: ['ssh', '-F', sshConfig, member.name, 'systemctl start etcd-backup'] }
+        const command = {
+          [SCHEDULED.plain]: floorScheduledBackup(setting, member.name),
+          [SCHEDULED.service]: {
+            words: ['ssh', '-F', sshConfig, member.name, 'systemctl start etcd-backup'],
+          },
+          [SCHEDULED.now]: runbook('08-backup', '--now', '--limit', member.name),
+        }[name]!
         const term = await database.term()
         const writers = startWriters(cluster, identity, member)
         const { ms, gapMs, failedWrites } = await writers.during(() => timed(command)).finally(writers.stop)
@@ -35,6 +40,7 @@ export const scheduled: Part = bench =>
         samples.push({ name, gb, ms, gapMs, failedWrites, elections })
         bench.tell(`${name}, ${role}`, ms, `gap ${gapMs} ms, ${failedWrites} failed, ${elections} elections`)
         await lab.on(member.name, ['rm', '-rf', '/var/backups/plain'])
+        await fs.emptyDir(setting.fetchTo)
       }
     return { runs: largeRuns(samples, 'scheduled'), ratios: scheduledRatios(samples) }
   })

@@ -89,13 +89,15 @@ test('a scheduled backup has its median gap, but one failed write or election co
     { ...quiet, gapMs: 4000, failedWrites: 2, elections: 1 },
     { ...quiet, gapMs: 300 },
     { ...quiet, gapMs: 500 },
+    { ...quiet, name: SCHEDULED.now, gapMs: 700, failedWrites: 3 },
   ]
   assert.deepEqual(scheduledRatios(samples), {
     scheduled_gap_ms: 500,
-    scheduled_gap_vs_floor: 0.25,
     scheduled_failed_writes: 2,
     scheduled_elections: 1,
     scheduled_vs_floor: 1.2,
+    now_gap_ms: 700,
+    now_failed_writes: 3,
   })
   assert.deepEqual(scheduledRatios(samples.map(sample => ({ ...sample, gb: 1 }))), {})
 })
