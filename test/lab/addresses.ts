@@ -16,7 +16,7 @@ export const ends = (slot: number, number: number) => ({
   secondAddress: `10.212.${slot}.${number}`,
   /** Network namespace. */
   namespace: `erlab${slot}-${number}`,
-  /** The veth end on the bridge. */
+  /** The end of its link on the bridge. */
   port: `erl${slot}p${number}`,
   secondPort: `erl${slot}q${number}`,
 })

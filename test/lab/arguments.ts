@@ -49,6 +49,7 @@ const OPTIONS = {
   hostnames: text,
   disks: text,
   'second-nic': flag,
+  'round-trip': text,
   peers: flag,
 } as const
 
@@ -110,6 +111,7 @@ const settings = (values: ReturnType<typeof parsed>['values']): Partial<Settings
     hostnames: oneOf('--hostnames', values.hostnames, ['same', 'other'] as const),
     disks: oneOf('--disks', values.disks, ['shared', 'file'] as const),
     secondNic: values['second-nic'],
+    roundTrip: number('--round-trip', values['round-trip'], 0, 1000),
   }
   return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
 }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs missing Debian packages and npm modules. Safe to run again, or in parallel.
+# bootstrap.sh [EXTRA_PACKAGE…] installs missing Debian packages and npm modules. Safe to run again, or in parallel.
 set -eu
 umask 022
 PATH=$PATH:/usr/sbin:/sbin
@@ -22,7 +22,7 @@ exec 9<.
 flock 9
 
 wanted="apt-utils busybox ca-certificates curl debian-archive-keyring e2fsprogs golang-cfssl iproute2 iptables mkcert mmdebstrap \
-openssh-client openssl passwd procps restic shellcheck systemd-container util-linux xz-utils"
+openssh-client openssl passwd procps restic shellcheck systemd-container util-linux xz-utils $*"
 
 # shellcheck disable=SC2086 # a list of names
 missing() {

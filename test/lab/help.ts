@@ -12,6 +12,7 @@ export const HELP = `Creates test hosts: Debian containers with systemd and sshd
 up        [--members N] [--lbs N] [--image bullseye|bookworm|trixie|testing] [--etcd VERSION]
           [--user NAME [--sudo-password SECRET]] [--port N] [--hostnames same|other] [--second-nic]
           [--disks shared|file]   file: give each host its own file system
+          [--round-trip MS]       delay the packets between hosts; this machine gets half the delay
           Debian 11 (bullseye) needs --etcd 3.4.16, or an official archive
 status                         show the state of the hosts
 ssh       HOST [-- COMMAND…]   log in, or run a command

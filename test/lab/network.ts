@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, statfsSync } from 'node:fs'
 import { $ } from 'zx'
 import { ends, network } from './addresses.ts'
+import { startSlowLink, stopSlowLink } from './delay.ts'
 import type { Lab, LabHost } from './state.ts'
 
 /** Runs `ip` commands in one process, for speed. */
@@ -40,21 +41,25 @@ const filtersBridges = (): boolean => {
   }
 }
 
-/** Creates a host's network namespace, with a veth pair to the bridge. */
-export const ensureEnds = async ({ slot, settings }: Lab, { number }: LabHost): Promise<void> => {
+/** Creates a host's network namespace, with a link to the bridge. */
+export const ensureEnds = async (lab: Lab, { number }: LabHost): Promise<void> => {
+  const { slot, settings } = lab
   const { namespace, port, secondPort } = ends(slot, number)
   const { bridge, secondBridge } = network(slot)
   if (isNamespace(namespace) && isLink(port)) return
-  await removeEnds(slot, number)
+  await removeEnds(lab, number)
   await ip([`netns add ${namespace}`])
-  const cable = (near: string, far: string, at: string) => [
-    `link add ${near} type veth peer name ${far} netns ${namespace}`,
-    `link set ${near} master ${at}`,
-  ]
-  await ip([
-    ...cable(port, 'eth0', bridge),
-    ...(settings.secondNic ? cable(secondPort, 'eth1', secondBridge) : []),
-  ])
+  const connect = async (near: string, far: string, at: string) => {
+    if (settings.roundTrip) await startSlowLink(lab, near, `${near}t`)
+    await ip([
+      settings.roundTrip
+        ? `link set ${near}t netns ${namespace} name ${far}`
+        : `link add ${near} type veth peer name ${far} netns ${namespace}`,
+      `link set ${near} master ${at}`,
+    ])
+  }
+  await connect(port, 'eth0', bridge)
+  if (settings.secondNic) await connect(secondPort, 'eth1', secondBridge)
 }
 
 /** Connects a host before it boots. Resets its addresses, because the namespace survives a reboot. */
@@ -83,8 +88,9 @@ const portsOf = (slot: number, number: number): string[] => {
 }
 
 /** Removes the lab's network. Ignores missing parts. */
-export const removeNetwork = async ({ slot, hosts }: Lab): Promise<void> => {
-  await Promise.all(hosts.map(({ number }) => removeEnds(slot, number)))
+export const removeNetwork = async (lab: Lab): Promise<void> => {
+  const { slot, hosts } = lab
+  await Promise.all(hosts.map(({ number }) => removeEnds(lab, number)))
   const { bridge, secondBridge } = network(slot)
   for (const name of [bridge, secondBridge].filter(isLink)) {
     await ip([`link del ${name}`])
@@ -92,8 +98,9 @@ export const removeNetwork = async ({ slot, hosts }: Lab): Promise<void> => {
   }
 }
 
-const removeEnds = async (slot: number, number: number): Promise<void> => {
-  const { namespace } = ends(slot, number)
-  await ip(portsOf(slot, number).map(port => `link del ${port}`))
+const removeEnds = async (lab: Lab, number: number): Promise<void> => {
+  const { namespace, port, secondPort } = ends(lab.slot, number)
+  for (const link of [port, secondPort]) await stopSlowLink(lab, link)
+  await ip(portsOf(lab.slot, number).map(port => `link del ${port}`))
   if (existsSync(`/run/netns/${namespace}`)) await ip([`netns del ${namespace}`])
 }

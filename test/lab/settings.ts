@@ -23,6 +23,8 @@ export type Settings = {
   disks: 'shared' | 'file'
   /** A second network, eth1, that the inventory does not mention. */
   secondNic: boolean
+  /** Milliseconds added to a round trip between two hosts. A round trip from this machine gets half of them. */
+  roundTrip: number
 }
 
 export const DEFAULTS: Settings = {
@@ -34,10 +36,11 @@ export const DEFAULTS: Settings = {
   hostnames: 'same',
   disks: 'shared',
   secondNic: false,
+  roundTrip: 0,
 }
 
 /** Settings that are built into each host when it is made. */
-const LASTING = ['user', 'sudoPassword', 'port', 'hostnames', 'disks', 'secondNic'] as const
+const LASTING = ['user', 'sudoPassword', 'port', 'hostnames', 'disks', 'secondNic', 'roundTrip'] as const
 
 /**
  * Merges the flags of `up` into a lab's settings. A lab only grows. @throws Problem exit 2 if a built-in setting changes
@@ -65,4 +68,5 @@ const FLAGS: Record<(typeof LASTING)[number], string> = {
   hostnames: '--hostnames',
   disks: '--disks',
   secondNic: '--second-nic',
+  roundTrip: '--round-trip',
 }

@@ -2,6 +2,7 @@ import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { chalk } from 'zx'
 import { wrap } from '../../lib/util/text.ts'
 import { clientNumber, network } from './addresses.ts'
+import { installWirefilter } from './delay.ts'
 import { ensureDisk } from './disk.ts'
 import { furnish } from './furnish.ts'
 import { image } from './image.ts'
@@ -34,6 +35,7 @@ export const up = (name: string, given: Partial<Settings>): Promise<void> =>
     await ensureKeys(lab)
     await publish(lab)
     allowManyHosts()
+    if (settings.roundTrip) await installWirefilter()
     await ensureBridges(lab)
     const mirror = ensureMirror(lab)
     const down = lab.hosts.filter(host => runningHost(lab.name, host.name) === undefined)
