@@ -6,7 +6,7 @@ login_error() { # NAME PASSWORD_UPLOAD: prints etcdctl's error, if any
 }
 
 all_newer_than_3_4() { # fails if a member does not answer
-  statuses=$(etcdctl --command-timeout=1s endpoint status --cluster -w json 2>/dev/null) || return
+  statuses=$(etcdctl --command-timeout="${PROBE_TIMEOUT}s" endpoint status --cluster -w json 2>/dev/null) || return
   case $statuses in *'"version":"3.4.'*) return 1 ;; esac
 }
 

@@ -62,7 +62,7 @@ probe_commit() { # CLIENT_PORT METRICS_PORT ETCDCTL...
   client_port=$1 metrics_port=$2 reply=''
   shift 2
   # A leader election drops the request, so a healthy member may need a second try.
-  for limit in 3s 2s; do
+  for limit in $((3 * PROBE_TIMEOUT))s $((2 * PROBE_TIMEOUT))s; do
     if { etcd_listens "$client_port" || etcd_listens "$(own_port)"; } &&
       reply=$("$@" --command-timeout=$limit alarm list 2>&1); then
       printf '%s\n' "$reply"
@@ -73,7 +73,7 @@ probe_commit() { # CLIENT_PORT METRICS_PORT ETCDCTL...
   case $reply in
     *'deadline exceeded'* | *'timed out'* | *'too many requests'*)
       # A rejected certificate also ends in a timeout. Then `endpoint status` fails too, but /health does not hang.
-      if "$@" --command-timeout=1s endpoint status >/dev/null 2>&1; then
+      if "$@" --command-timeout="${PROBE_TIMEOUT}s" endpoint status >/dev/null 2>&1; then
         verdict=stalled
       else
         http_get 2 127.0.0.1 "$metrics_port" /health cat >/dev/null 2>&1 || [ $? != 124 ] || verdict=stalled

@@ -93,7 +93,7 @@ const servesWithoutSsh = async (member: Member): Promise<boolean> => {
   const entry = listEntry(member)
   if (!member.unreachable || !entry || entry.isLearner) return false
   const peer = member.cluster.members.find(({ status }) => status?.links.includes(entry.id))
-  const request = sh`etcdctl_at ${clientUrl(member)} --command-timeout=2s alarm list >/dev/null && echo serves`
+  const request = sh`etcdctl_at ${clientUrl(member)} --command-timeout=$((2 * PROBE_TIMEOUT))s alarm list >/dev/null && echo serves`
   return (await peer?.output(request)) === 'serves'
 }
 

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
 
 health_pages() { # ADDRESS CLIENT_PORT METRICS_PORT: prints /health from the ports that need no certificate
-  ! etcd_listens "$3" || http_get 1 127.0.0.1 "$3" /health cat || :
-  ! etcd_listens "$2" || http_get 1 "$1" "$2" /health cat || :
+  ! etcd_listens "$3" || http_get "$PROBE_TIMEOUT" 127.0.0.1 "$3" /health cat || :
+  ! etcd_listens "$2" || http_get "$PROBE_TIMEOUT" "$1" "$2" /health cat || :
 }
 
 # Only the role root may ask for a hash. etcd then refuses a future revision immediately: it reads no key, and needs no leader.

@@ -36,7 +36,7 @@ request_raft_entry() { # asks the next of the other members, because some may be
   [ -n "$other_members" ] || return 0
   asked=${other_members%%,*}
   other_members=${other_members#*,}$asked,
-  (etcdctl_over "${asked%%:*}" "$asked" --dial-timeout=1s --command-timeout=1s alarm list) >/dev/null 2>&1 || :
+  (etcdctl_over "${asked%%:*}" "$asked" --dial-timeout="${PROBE_TIMEOUT}s" --command-timeout="${PROBE_TIMEOUT}s" alarm list) >/dev/null 2>&1 || :
 }
 
 # etcd reports READY=1 once it has joined with quorum.
