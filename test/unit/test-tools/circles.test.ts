@@ -16,6 +16,8 @@ const refusing = (
   holds = async (_: Run): Promise<unknown> => true,
   more: More = {},
 ) => {
+  // Node restores mocks in their order. So a second mock would leave the first one to the next files.
+  t.mock.restoreAll()
   t.mock.method(GUARDS['planted-file'], 'check', async (run: Run) => {
     const next = advice[run.name]
     return next && (await holds(run)) ? refused(`no ${run.name}`, { next }) : undefined
