@@ -1,16 +1,21 @@
 #!/usr/bin/env bats
 # One cluster goes through the runbooks for later, while clients write. The tests build on one another.
+# The hosts imitate a hardened RHEL, and sudo needs a password.
 # Thorough files test their kills and refusals. kubernetes.bats has 13, and foreign.bats has 17.
 
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
 load cluster/cluster.bash
+load cluster/rhel-like.bash
 load clients/writer.bash
 
 # The files life-cycle-*.bats include this file, and replace these two functions.
 # create_lab NAME FLAG…
-create_lab() { lab_up "$@"; }
+create_lab() {
+  lab_up_with_sudo "$@" --rhel-like
+  is_rhel_like etcd1
+}
 # Runs after each `lab up`, which writes the inventory again and may add a host.
 adapt_lab() { :; }
 

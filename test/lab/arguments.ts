@@ -50,6 +50,7 @@ const OPTIONS = {
   disks: text,
   'second-nic': flag,
   'round-trip': text,
+  'rhel-like': flag,
   peers: flag,
 } as const
 
@@ -112,6 +113,7 @@ const settings = (values: ReturnType<typeof parsed>['values']): Partial<Settings
     disks: oneOf('--disks', values.disks, ['shared', 'file'] as const),
     secondNic: values['second-nic'],
     roundTrip: number('--round-trip', values['round-trip'], 0, 1000),
+    rhelLike: values['rhel-like'],
   }
   return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
 }

@@ -4,7 +4,8 @@ import { chmod, chown, copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/
 import { $ } from 'zx'
 import { diskOf } from './disk.ts'
 import { mirrorUrl } from './inventory.ts'
-import { keyFiles } from './keys.ts'
+import { keyFiles, userOfTests } from './keys.ts'
+import { ROOT } from './paths.ts'
 import type { Lab, LabHost } from './state.ts'
 
 /** The machine's host name. */
@@ -31,6 +32,7 @@ export const furnish = async (lab: Lab, host: LabHost): Promise<void> => {
     `deb [trusted=yes] ${mirrorUrl(lab.slot)}/apt/${host.image} ./\n`,
   )
   await furnishSsh(lab, host, root)
+  if (lab.settings.rhelLike) await $`sh ${ROOT}test/lab/rhel-like.sh ${root} ${lab.settings.user}`
   // The initial files must survive a power cut.
   if (lab.settings.disks === 'file') await $`sync --file-system ${place}`
   await writeFile(done, '')
@@ -45,7 +47,8 @@ const furnishSsh = async ({ name, settings }: Lab, host: LabHost, root: string):
   if (settings.port !== 22)
     await writeFile(`${root}/etc/ssh/sshd_config.d/port.conf`, `Port ${settings.port}\n`)
   if (settings.user !== 'root') await addUser(root, settings.user, settings.sudoPassword)
-  await authorise(root, settings.user, await readFile(`${files.identity}.pub`, 'utf8'))
+  const key = await readFile(`${files.identity}.pub`, 'utf8')
+  for (const user of new Set([settings.user, userOfTests(settings)])) await authorise(root, user, key)
 }
 
 /** Creates a login user with full sudo rights and an optional password. */

@@ -13,9 +13,10 @@ up        [--members N] [--lbs N] [--image bullseye|bookworm|trixie|testing] [--
           [--user NAME [--sudo-password SECRET]] [--port N] [--hostnames same|other] [--second-nic]
           [--disks shared|file]   file: give each host its own file system
           [--round-trip MS]       delay the packets between hosts; this machine gets half the delay
+          [--rhel-like]           imitate a hardened RHEL: bash as sh, umask 077, noexec, a banner
           Debian 11 (bullseye) needs --etcd 3.4.16, or an official archive
 status                         show the state of the hosts
-ssh       HOST [-- COMMAND…]   log in, or run a command
+ssh       HOST [-- COMMAND…]   log in, or run a command; as root if sudo needs a password
 enter     HOST [-- COMMAND…]   the same as root, without ssh or the network
 kill      HOST                 kill all processes, and keep the disk
 cut-power HOST                 kill, and discard unsynced data (needs --disks file)

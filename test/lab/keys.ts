@@ -42,6 +42,10 @@ export const ensureKeys = async (lab: Lab): Promise<void> => {
 export const knownAs = (address: string, port: number): string =>
   port === 22 ? address : `[${address}]:${port}`
 
+/** The user for the tests' own commands, which cannot type a password. The runbooks always log in as `user`. */
+export const userOfTests = ({ user, sudoPassword }: Lab['settings']): string =>
+  sudoPassword === undefined ? user : 'root'
+
 const sshConfig = (lab: Lab): string => {
   const { identity, knownHosts } = keyFiles(lab.name)
   const hosts = lab.hosts.map(
@@ -49,7 +53,7 @@ const sshConfig = (lab: Lab): string => {
   )
   const all = [
     'Host *',
-    `User ${lab.settings.user}`,
+    `User ${userOfTests(lab.settings)}`,
     `Port ${lab.settings.port}`,
     `IdentityFile "${identity}"`,
     'IdentitiesOnly yes',

@@ -25,6 +25,8 @@ export type Settings = {
   secondNic: boolean
   /** Milliseconds added to a round trip between two hosts. A round trip from this machine gets half of them. */
   roundTrip: number
+  /** The hosts imitate a hardened RHEL: see rhel-like.sh. */
+  rhelLike?: boolean
 }
 
 export const DEFAULTS: Settings = {
@@ -40,7 +42,16 @@ export const DEFAULTS: Settings = {
 }
 
 /** Settings that are built into each host when it is made. */
-const LASTING = ['user', 'sudoPassword', 'port', 'hostnames', 'disks', 'secondNic', 'roundTrip'] as const
+const LASTING = [
+  'user',
+  'sudoPassword',
+  'port',
+  'hostnames',
+  'disks',
+  'secondNic',
+  'roundTrip',
+  'rhelLike',
+] as const
 
 /**
  * Merges the flags of `up` into a lab's settings. A lab only grows. @throws Problem exit 2 if a built-in setting changes
@@ -69,4 +80,5 @@ const FLAGS: Record<(typeof LASTING)[number], string> = {
   disks: '--disks',
   secondNic: '--second-nic',
   roundTrip: '--round-trip',
+  rhelLike: '--rhel-like',
 }

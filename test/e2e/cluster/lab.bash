@@ -24,10 +24,16 @@ lab_up() {
   lab down --name "$LAB" && lab up --name "$LAB" "${@:2}"
 }
 
+# lab_up_with_sudo NAME [FLAG…]: `runbook` then logs in as admin, and gives sudo a password.
+lab_up_with_sudo() {
+  export SUDO_PASSWORD='a b"c'
+  lab_up "$@" --user admin --sudo-password "$SUDO_PASSWORD"
+}
+
 # KEEP_LAB=1 keeps the lab, for debugging or for the next file.
 lab_down() { [ -n "${KEEP_LAB-}" ] || lab down --name "$LAB"; }
 
-# on HOST COMMAND…: runs over ssh as the inventory's user, and preserves the arguments and the exit code.
+# on HOST COMMAND…: runs over ssh as the inventory's user, or as root if sudo needs a password. Preserves the arguments and the exit code.
 on() {
   local host=$1
   shift
@@ -53,7 +59,9 @@ as_root() {
 fault() { lab "$1" --name "$LAB" "${@:2}"; }
 
 # runbook NAME [FLAG…]: runbook 04-cluster --dry-run
-runbook() { "$ROOT/bin/zx" "$ROOT/runbooks/$1.ts" --hosts "$INVENTORY" "${@:2}"; }
+runbook() {
+  "$ROOT/bin/zx" "$ROOT/runbooks/$1.ts" --hosts "$INVENTORY" ${SUDO_PASSWORD:+--sudo-password-fd 7} "${@:2}" 7<<<"${SUDO_PASSWORD-}"
+}
 
 # printed PATTERN: prints the commands in $output that start with this pattern.
 # shellcheck disable=SC2154 # set by run
