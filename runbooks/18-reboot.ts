@@ -1,7 +1,13 @@
 import { type Options, seconds } from '../lib/cli/options.ts'
 import { EXIT } from '../lib/errors/exit-codes.ts'
 import { allProblems, failed, firstFailure, notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
-import { APT_UNATTENDED, packageManager, pendingUpgrades } from '../lib/resources/packages.ts'
+import {
+  APT_UNATTENDED,
+  APT_UPDATE,
+  PACKAGE_TIMEOUT,
+  packageManager,
+  pendingUpgrades,
+} from '../lib/resources/packages.ts'
 import { showLog } from '../lib/ssh/arguments.ts'
 import { BOOT_ID } from '../lib/steps/boot.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
@@ -37,21 +43,20 @@ import {
 } from './tasks/18-reboot/machine.ts'
 
 /** Seconds. */
-const REFRESH_TIMEOUT = 600
 const UPGRADE_TIMEOUT = 3600
 const SERVICE_TIMEOUT = 120
 
 /** A source that apt cannot reach is an error, because it may have the security updates. */
 const REFRESH = {
-  apt: sh`apt-get update -qq -o APT::Update::Error-Mode=any >&2`,
+  apt: sh`${APT_UPDATE} -o APT::Update::Error-Mode=any`,
   dnf: sh`dnf -y -q --refresh makecache >&2`,
 }
 /** dpkg finishes an interrupted upgrade. A new kernel is a new package. Unlike dist-upgrade, this removes no package. */
 const UPGRADE = {
   apt: sh`
     ${APT_UNATTENDED}
-    dpkg --force-confold --configure -a >&2 || :
-    apt-get upgrade -qq -y --with-new-pkgs -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 >&2`,
+    retry_if_locked dpkg --force-confold --configure -a || :
+    retry_if_locked apt-get upgrade -qq -y --with-new-pkgs -o Dpkg::Options::=--force-confold`,
   dnf: sh`dnf -y -q upgrade >&2`,
 }
 
@@ -124,7 +129,7 @@ function bootTimeout({ own }: Options<'boot-timeout'>) {
 
 /** Returns the machines that have packages to upgrade. */
 async function findUpgrades({ options, change, report }: Run, machines: Host[]) {
-  const timeout = REFRESH_TIMEOUT
+  const timeout = PACKAGE_TIMEOUT
   if (options.dryRun)
     await report(notice('A dry run reads the cached package lists. The real run may upgrade and reboot more'))
   else

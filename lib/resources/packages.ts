@@ -15,17 +15,20 @@ export const packageManager = async (host: Host): Promise<'apt' | 'dnf'> => {
   })
 }
 
+/** Seconds for a script that changes packages or their lists. `retry_if_locked` may wait for half of them. */
+export const PACKAGE_TIMEOUT = 600
+
 /** needrestart could restart a service outside of a rolling restart. */
 export const APT_UNATTENDED = sh`export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 UCF_FORCE_CONFFOLD=1`
-export const APT_UPDATE = sh`apt-get update -qq -o DPkg::Lock::Timeout=120 >&2`
+export const APT_UPDATE = sh`retry_if_locked apt-get update -qq`
 
 /** A new machine has no package lists, and a killed installation is half done. So a failure gets a second try. */
 export const aptInstall = (words: string[]): Script => {
-  const install = sh`apt-get install -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=120 ${words} >&2`
+  const install = sh`retry_if_locked apt-get install -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold ${words}`
   return sh`
     ${APT_UNATTENDED}
     if ! ${install}; then
-      dpkg --configure -a >&2
+      retry_if_locked dpkg --configure -a
       ${APT_UPDATE} || :
       ${install}
     fi`
@@ -42,7 +45,7 @@ export const osPackage =
       ${(await packageManager(host)) === 'apt' ? aptInstall([name]) : sh`dnf -y -q install ${name} >&2`}
       sync -f / /etc /usr /var`
     const script = unit ? whileHeld(unit, install) : install
-    return { resource: `package ${name}`, how: 'install', script, timeout: 600 }
+    return { resource: `package ${name}`, how: 'install', script, timeout: PACKAGE_TIMEOUT }
   }
 
 /** Whether dpkg or rpm lists the package as installed. */

@@ -1,7 +1,7 @@
 import { failed, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { directory } from '../../../lib/resources/directories.ts'
 import { file } from '../../../lib/resources/files.ts'
-import { aptInstall } from '../../../lib/resources/packages.ts'
+import { aptInstall, PACKAGE_TIMEOUT } from '../../../lib/resources/packages.ts'
 import { whileHeld } from '../../../lib/resources/systemd.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
@@ -101,7 +101,7 @@ const holdWithApt = (packages: Package[], reinstall: boolean) => {
   const flags = ['--allow-change-held-packages', '--allow-downgrades', ...(reinstall ? ['--reinstall'] : [])]
   return sh`
     ${aptInstall([...flags, ...packages.map(({ name, wanted }) => `${name}=${wanted}`)])}
-    apt-mark hold -qq ${packages.map(({ name }) => name)} >&2`
+    retry_if_locked apt-mark hold -qq ${packages.map(({ name }) => name)}`
 }
 
 /** `install` also downgrades. Locking is a plugin, which a minimal RHEL lacks (dnf-versionlock(8)). dnf 5 has it built in. */
@@ -143,7 +143,7 @@ export const etcdPackages: Resource = async host => {
       require_version ${version} /usr/bin
       put_manifest ${manifest}`,
     restarts: true,
-    timeout: 600,
+    timeout: PACKAGE_TIMEOUT,
   })
   const from = [...new Set(packages.map(({ installed }) => installed ?? 'none'))].join() || 'none'
   const to = [...new Set(packages.map(({ wanted }) => wanted))].join()

@@ -1,5 +1,5 @@
 import { notice } from '../../../lib/errors/problem.ts'
-import { APT_UPDATE, packageManager } from '../../../lib/resources/packages.ts'
+import { APT_UPDATE, PACKAGE_TIMEOUT, packageManager } from '../../../lib/resources/packages.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -18,7 +18,7 @@ export async function installPackages({ cluster, members, check, change, ensure,
   await check('Check for an unmanaged etcd', members.map(otherEtcdProcess))
 
   const outdated = await hostsWhere(members, needsRefresh)
-  await change('Refresh the package lists', outdated, refreshPackageLists, { timeout: 300 })
+  await change('Refresh the package lists', outdated, refreshPackageLists, { timeout: PACKAGE_TIMEOUT })
   await check(
     `Check that the distribution has etcd ${version}`,
     members.map(noPackageManager),
@@ -44,7 +44,7 @@ async function needsRefresh(member: Host) {
 async function refreshPackageLists(member: Host) {
   const next = 'fix the cause. If the host has no access to package sources, set install.from: push'
   try {
-    await member.change({ timeout: 300, state: 'nothing was installed', next })`
+    await member.change({ timeout: PACKAGE_TIMEOUT, state: 'nothing was installed', next })`
       ${(await packageManager(member)) === 'apt' ? APT_UPDATE : sh`dnf -y -q makecache >&2`}
       touch /run/etcd-runbooks/packages-refreshed`
   } catch (error) {

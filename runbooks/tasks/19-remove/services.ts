@@ -1,5 +1,5 @@
 import { isAsPackaged, isManaged, UNITS } from '../../../lib/resources/files.ts'
-import { packageManager } from '../../../lib/resources/packages.ts'
+import { APT_UNATTENDED, PACKAGE_TIMEOUT, packageManager } from '../../../lib/resources/packages.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -48,7 +48,8 @@ export const stoppedServices: Resource[] = [
 const PURGE = {
   apt: (name: string) => sh`
     if is_needed_by_none ${name}; then
-      DEBIAN_FRONTEND=noninteractive apt-get purge -qq -y --no-auto-remove -o DPkg::Lock::Timeout=120 ${name} >&2
+      ${APT_UNATTENDED}
+      retry_if_locked apt-get purge -qq -y --no-auto-remove ${name}
     fi`,
   dnf: (name: string) =>
     sh`if rpm -e --test ${name} >&2; then dnf -y -q remove --noautoremove ${name} >&2; fi`,
@@ -67,7 +68,7 @@ const purged =
       script: sh`
         ${stays ? [] : PURGE[await packageManager(host)](name)}
         remove_file ${record}`,
-      timeout: 600,
+      timeout: PACKAGE_TIMEOUT,
     }
   }
 
@@ -81,14 +82,18 @@ const unheldEtcd: Resource = async host => {
   const manifest = paths.manifestFile(host.cluster)
   if (!(await host.file(manifest))) return
   const { packages, manager } = await readPackages(host)
-  const unhold = manager === 'apt' ? sh`apt-mark unhold -qq` : sh`dnf -y -q versionlock delete`
   const held = packages.filter(({ isHeld }) => isHeld).map(({ name }) => name)
+  const unhold =
+    manager === 'apt'
+      ? sh`retry_if_locked apt-mark unhold -qq ${held}`
+      : sh`dnf -y -q versionlock delete ${held} >&2`
   return {
     resource: 'packages of etcd',
     how: 'unhold',
     script: sh`
-      ${held.length ? sh`${unhold} ${held} >&2` : []}
+      ${held.length ? unhold : []}
       remove_file ${manifest}`,
+    timeout: PACKAGE_TIMEOUT,
   }
 }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SHELL_FILES } from '../../../runbooks/etcd/launcher/shell-files.ts'
+import { filesIn, textOf } from './docs/files.ts'
 import { commandsOf, functionsOf } from './shell-commands.ts'
 
 // A command that changes a unit, a user, a package or etcd is literal in its script, so plans and records show it.
@@ -63,6 +64,16 @@ test('the check finds changes behind options, wrappers, substitutions and traps'
     'etcdctl member list',
   ])
     assert.deepEqual(changesIn(script), [], script)
+})
+
+test('every apt or dpkg command in a script waits for the locks', () => {
+  const bare = /(?:`|^ +)(?:\w+=\S+ )*(?:apt-get|apt-mark|dpkg) (?!--simulate).*/gm
+  const sources = ['lib', 'runbooks'].flatMap(folder => filesIn(folder, /\.ts$/))
+  assert.deepEqual(
+    sources.flatMap(path => textOf(path).match(bare) ?? []),
+    [],
+    'add retry_if_locked',
+  )
 })
 
 test('no shell function changes a unit, a user, a package or etcd', () => {

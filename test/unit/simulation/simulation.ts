@@ -177,7 +177,7 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     const uploadAt = (word = '') => files.get(word.replace('$SESSION/', ''))
 
     const call = async ({ words: all, from, to }: Call): Promise<Outcome> => {
-      const words = all.filter(word => !uploadAt(word))
+      const words = all.filter(word => !uploadAt(word) && word !== 'retry_if_locked')
       const { key, args } = find(functions, words[0] === 'with_steady_sync' ? words.slice(2) : words)
       if (!Object.hasOwn(WITHOUT_EFFECT, key)) {
         if (counts.commands >= lastCommand) throw new Killed()

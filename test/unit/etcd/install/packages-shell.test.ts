@@ -15,9 +15,8 @@ import { simulate } from '../../simulation/simulation.ts'
 const demo = cluster({ version: '3.4.23' })
 demo.install.from = 'package'
 
-const TOOLS = 'install cat chmod cut dash dirname head mkdir mv rm rmdir setsid sha256sum stat touch'.split(
-  ' ',
-)
+const TOOLS =
+  'install cat chmod cut dash date dirname grep head mkdir mv rm rmdir setsid sha256sum stat touch'.split(' ')
 const HOLD = 'systemd/system/etcd.service.d/etcd-runbooks-hold.conf'
 
 /** A host with one package manager. Each stub logs its arguments. */
@@ -31,7 +30,8 @@ const scene = (t: TestContext, programs: Record<string, string>, version = '3.4.
   mkdirSync(box.at('opt'))
   box.stub('sync', '')
   // Hides the real package manager.
-  for (const tool of TOOLS) symlinkSync(`/usr/bin/${tool}`, box.at(`stubs/${tool}`))
+  for (const tool of TOOLS.filter(name => !(name in programs)))
+    symlinkSync(`/usr/bin/${tool}`, box.at(`stubs/${tool}`))
   for (const [name, body] of Object.entries({ systemctl: '', ...programs }))
     box.stub(
       name,
@@ -62,8 +62,7 @@ const scene = (t: TestContext, programs: Record<string, string>, version = '3.4.
   return { ...box, run, install, called, heldDuring }
 }
 const MANIFEST = 'opt/packages.manifest'
-const APT =
-  'apt-get install -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=120'
+const APT = 'apt-get install -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold'
 const FREELY = '--allow-change-held-packages --allow-downgrades'
 const DEBS = ['etcd-server=3.4.23-4+b4', 'etcd-client=3.4.23-4+b4']
 
@@ -103,6 +102,33 @@ test('apt is retried once; a second failure releases the unit and writes no mani
   )
   assert.ok(!existsSync(at(HOLD)))
   assert.ok(!existsSync(at(MANIFEST)))
+})
+
+const LOCKED = "{ echo 'E: Could not get lock /lock. It is held by process 7 (apt)' >&2; exit 100; }"
+
+test('apt-get and apt-mark wait for a lock, and name its holder once', async t => {
+  const twice = (fail: string) => `printf x >>$0.tries; [ $(cat $0.tries) = xxx ] || ${fail}`
+  const { install, read } = scene(t, {
+    'apt-get': twice(LOCKED),
+    'apt-mark': twice(
+      "{ echo 'dpkg: error: dpkg frontend lock was locked by another process' >&2; exit 100; }",
+    ),
+    sleep: '',
+  })
+  assert.deepEqual(await install(), { code: 0, stderr: '' })
+  assert.match(read('printed')!, /^waiting up to 300 s .*process 7 \(apt\)\n+waiting .*frontend lock.*\n+$/)
+})
+
+test('a lock that stays held ends the installation without a second try, and releases the unit', async t => {
+  const { install, called, at } = scene(t, {
+    'apt-get': LOCKED,
+    sleep: ': >$0.done',
+    date: '[ -e $(dirname $0)/sleep.done ] && echo 300 || echo 0',
+  })
+  const { code, stderr } = await install()
+  assert.match(stderr, /^timed out after 300 s .*process 7 \(apt\)\n$/)
+  assert.deepEqual([code, called().filter(line => line.startsWith('apt')).length], [1, 2])
+  assert.ok(!existsSync(at(HOLD)))
 })
 
 test('a timeout ends the installation without a second try, and releases the unit', async t => {
@@ -158,7 +184,7 @@ test('a broken apt source does not stop an installation from another source', as
 })
 
 for (const [manager, command, refresh] of [
-  ['apt-get', APT, 'apt-get update -qq -o DPkg::Lock::Timeout=120'],
+  ['apt-get', APT, 'apt-get update -qq'],
   ['dnf', 'dnf -y -q install', 'dnf -y -q makecache'],
 ] as const) {
   test(`${manager} installs a package of any version with its unit held`, async t => {

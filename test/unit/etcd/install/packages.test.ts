@@ -121,7 +121,7 @@ test('the inventory can name the package and its version, and the old binaries a
   )
   assert.match(
     render(change!.script!).text,
-    /^keep_also etcd.service \/usr\/bin\/etcd .*apt-get install [^\n]* my-etcd=3.4.23-1 /s,
+    /^keep_also etcd.service \/usr\/bin\/etcd .*apt-get install [^\n]* my-etcd=3.4.23-1\n/s,
   )
 })
 
