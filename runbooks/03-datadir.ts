@@ -4,16 +4,20 @@
 // By hand, on etcd1:
 //   install -d -o root -g etcd -m 0710 /var/lib/etcd
 //   install -d -o etcd -g etcd -m 0700 /var/lib/etcd/etcd1.etcd
+//   touch /etc/tmpfiles.d/etcd-server.conf
 //
 // Root owns the parent, because root keeps marker files and restored data next to the data directory.
+// The empty file hides a rule of Debian's etcd package, which would change that owner at each boot.
 
 import { firstFailure, runbookCommand, warning } from '../lib/errors/problem.ts'
 import { directory } from '../lib/resources/directories.ts'
+import { file } from '../lib/resources/files.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { etcdUser } from './02-unit.ts'
 import { dataParentDirectory, dataParents, giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { dataWithoutSettings } from './etcd/cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from './etcd/cluster/state.ts'
+import { template } from './etcd/config/template.ts'
 import { lostData } from './etcd/health/recovery.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { GUARDS_SKIPPED_WITHOUT_QUORUM } from './etcd/launcher/exceptions.ts'
@@ -49,7 +53,7 @@ export default runbook(
     // 2. Create the directories. A package or an earlier installation may have given /var/lib/etcd to the user etcd.
     await giveDataParentsToRoot(run, members)
     await ensure('Create the etcd system user', members, () => [etcdUser])
-    await ensure('Create the data directory', members, member => dataDirectories(member))
+    await ensure('Create the data directory', members, member => [noTmpfilesRule, ...dataDirectories(member)])
   },
 )
 
@@ -58,6 +62,12 @@ export function dataDirectories(host: Host, parents = dataParents(host)) {
   const ownOnly = { owner: 'etcd', group: 'etcd', mode: '0700' }
   const own = [paths.dataDirectory(host.cluster, host), paths.walDirectory(host.cluster, host)]
   return [...parents.map(dataParentDirectory), ...own.flatMap(path => (path ? directory(path, ownOnly) : []))]
+}
+
+/** The package can arrive later, so every member gets this file. The operator's own file also hides the rule, and stays. */
+export async function noTmpfilesRule(host: Host) {
+  const change = await file(paths.tmpfilesOverride, template('tmpfiles.d/etcd-server.conf'))(host)
+  return change?.refusalWithoutAdopt ? undefined : change
 }
 
 /** Only a warning, because a restore needs the data directories. The advice leaves out this runbook. */

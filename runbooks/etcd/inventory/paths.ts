@@ -72,6 +72,8 @@ export const manifestFile = (cluster: ClusterSpec) => `${cluster.install.directo
 /** A drop-in that blocks the package's unit until the managed unit is installed. */
 export const unitDropInDirectory = `${unitFile}.d`
 export const packagedUnitDropIn = `${unitDropInDirectory}/etcd-runbooks.conf`
+/** Hides the package's file of the same name in /usr/lib (tmpfiles.d(5)). */
+export const tmpfilesOverride = '/etc/tmpfiles.d/etcd-server.conf'
 /** A drop-in that 19-remove leaves. It blocks the unit that the managed unit had replaced. */
 export const removedClusterDropIn = `${unitDropInDirectory}/removed-cluster.conf`
 

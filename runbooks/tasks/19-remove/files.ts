@@ -126,6 +126,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
   const withHeader = [
     paths.unitFile,
     paths.packagedUnitDropIn,
+    paths.tmpfilesOverride,
     UNITS + paths.backupTimer,
     UNITS + paths.backupService,
     paths.haproxyDropIn,

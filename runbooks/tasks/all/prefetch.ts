@@ -86,7 +86,7 @@ const onMember = (cluster: Cluster) => {
     files: [
       ...[cluster.install.directory, paths.wrapperFile(cluster)],
       ...binaries.flatMap(name => [paths.binary(cluster, name), `${cluster.install.bin}/${name}`]),
-      ...[paths.startedLink, paths.revokedFile, ...pairs.map(({ key }) => key)],
+      ...[paths.tmpfilesOverride, paths.startedLink, paths.revokedFile, ...pairs.map(({ key }) => key)],
       ...[paths.backupDirectory(cluster), paths.backupScript(cluster)],
       ...[paths.backupService, paths.backupTimer].map(unit => `/etc/systemd/system/${unit}`),
     ],

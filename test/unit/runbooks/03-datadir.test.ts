@@ -24,3 +24,13 @@ test('after a loss of data, the next command is the repair', async () => {
   await w.run(datadir)
   assert.match(adviceText(w.next()), /09-restore.ts --from-survivor/)
 })
+
+test("every member hides the tmpfiles rule of etcd's package, and the operator's own file stays", async () => {
+  const path = '/etc/tmpfiles.d/etcd-server.conf'
+  const w = simulate(withConfig())
+  w.write('etcd1', path, '# mine\n')
+  await w.run([install, unit, datadir])
+  const [own, managed] = [...w.machines.values()].map(({ files }) => files.get(path)?.text)
+  assert.equal(own, '# mine\n')
+  assert.match(managed ?? '', /^(#.*\n)+$/)
+})

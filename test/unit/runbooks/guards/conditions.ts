@@ -143,7 +143,7 @@ export const ROWS: Record<string, Row[]> = {
     {
       claim: 'only the new machine gets directories',
       given: after(stop, newMachine, addClient, newVersionAndSetting),
-      changesOnly: [/^etcd3 (user|group|.var.lib.etcd|.srv.wal)/],
+      changesOnly: [/^etcd3 (user|group|.etc.tmpfiles.d|.var.lib.etcd|.srv.wal)/],
     },
   ],
   '04-cluster while a member with data is stopped': [
