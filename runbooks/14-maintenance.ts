@@ -51,6 +51,7 @@ export default runbook(
       { ...ONLY_READS, options: ['usage'] },
       {
         guards: [
+          'broken-coreutils',
           'former-member',
           'unmounted-data',
           'unmounted-disk',

@@ -111,10 +111,6 @@ export const fetchBackup = (
     name: host.name,
     place: `on ${manifest.member}`,
     ifDamaged: 'run the same command again. If it fails again, use another backup',
-    // `head -c` writes 8 kB at a time, which takes three times as long.
-    send: stdout =>
-      host.$({
-        ...dataTimeout(host.cluster),
-        stdout,
-      })`dd if=${from} bs=1M count=${manifest.size + 1} iflag=count_bytes status=none`,
+    // The dd of old Rust coreutils drops its last bytes in a pipe.
+    send: stdout => host.$({ ...dataTimeout(host.cluster), stdout })`cat ${from}`,
   })

@@ -13,6 +13,7 @@ import { membersToResume, unfinishedOperation } from '../cluster/unfinished-oper
 import { refusedEtcdctl } from '../health/etcdctl-faults.ts'
 import { newerData, pendingUpgrade } from '../health/minor-version.ts'
 import { differentMembers } from '../health/other-members.ts'
+import { brokenCoreutils } from '../health/preflight/coreutils.ts'
 import { removedCluster } from '../health/recovery.ts'
 import { outdatedCopyOfPki } from '../pki/old-directory.ts'
 
@@ -42,6 +43,10 @@ const chosenMembers = (state: ClusterState, { members }: Run) => reachable(membe
 
 /** The states in which no runbook starts, unless it names an exception. Causes come before their effects. */
 export const GUARDS = {
+  'broken-coreutils': {
+    refuses: "A host's `install` or `timeout` fails a trial, as with old Rust coreutils.",
+    check: ({ hosts }) => reachable(hosts).map(brokenCoreutils),
+  },
   'planted-file': {
     refuses: 'A marker file next to the data belongs to another user than root.',
     check: ({ cluster }) => reachable(cluster.members).map(plantedFiles),

@@ -12,7 +12,7 @@ import { wouldChangeSettings } from '../../etcd/service/pending-settings.ts'
 import { needsBootstrap } from './bootstrap.ts'
 
 const STARTS_MEMBER = {
-  guards: ['old-pki', 'unmounted-disk', 'unsafe-directory', 'refused-etcdctl'],
+  guards: ['broken-coreutils', 'old-pki', 'unmounted-disk', 'unsafe-directory', 'refused-etcdctl'],
   when: {
     text: 'while a member with data is stopped',
     holds: (state, { members }) => membersOf(state, members).some(one => one.hasData && isStopped(one)),

@@ -39,7 +39,7 @@ import { canResumeJoin } from './replace.ts'
 // What --replace needs. The condition of the replaced member itself is not a reason to refuse.
 
 const STATUS = runbookCommand('status')
-const DISK_GUARDS = ['unmounted-data', 'unmounted-disk', 'unsafe-directory'] as const
+const MACHINE_GUARDS = ['broken-coreutils', 'unmounted-data', 'unmounted-disk', 'unsafe-directory'] as const
 
 /** The guards that --replace leaves out. `checkReplacement` has the parts that still apply. */
 export const REPLACE_EXCEPTIONS: Exception<'replace'>[] = [
@@ -48,7 +48,11 @@ export const REPLACE_EXCEPTIONS: Exception<'replace'>[] = [
     options: ['replace'],
     reason: 'It repairs that on the replaced member, and restarts no other member.',
   },
-  { guards: [...DISK_GUARDS], options: ['replace'], reason: 'It checks that only on the replaced member.' },
+  {
+    guards: [...MACHINE_GUARDS],
+    options: ['replace'],
+    reason: 'It checks that only on the replaced member.',
+  },
   {
     guards: ['other-members', 'newer-data', 'pending-upgrade', 'old-pki', 'unrelated-change'],
     options: ['replace'],
@@ -87,7 +91,7 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
     firstFailure(
       members.map(otherMachine),
       members.map(cutOff),
-      DISK_GUARDS.map(guard => GUARDS[guard].check({ ...run, hosts, members: hosts })),
+      MACHINE_GUARDS.map(guard => GUARDS[guard].check({ ...run, hosts, members: hosts })),
       members.map(otherEtcdProcess),
       conflictingSettings(members),
     ),

@@ -47,6 +47,7 @@ const HARMLESS_TARGET = /^(\/dev\/null$|\/dev\/tcp\/|\$SESSION\/)/
 /** Calls of functions that could change something, but leave nothing behind. */
 const EXCEPTIONS = [
   /^test_fsync /, // unlinks its file before the first write
+  /^broken_tools$/, // writes only to the session's directory
   /^look_up_srv /, // starts an etcd that exits before it opens its data
   /^\$etcdctl --no-sync \$@ ls /, // lists the keys of the v2 API
   /^lsinitramfs /, // removes its temporary file

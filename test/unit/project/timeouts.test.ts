@@ -15,6 +15,7 @@ const ROWS = [...textOf('docs/sites.md').matchAll(/^\| up to (\d+) ms \|[^|]+\| 
 
 /** Lines that need fewer round trips, and their number. */
 const SHORTER: [RegExp, number][] = [
+  [/timeout -k 5 0.001 sleep/, 0], // a trial of timeout(1) itself
   [/timeout \d+ bash -c .: <\/dev\/tcp/, 2], // ARP and TCP
   [/default-server check inter/, 4], // `inter` also limits the connection of a check: ARP, TCP and TLS 1.2
 ]

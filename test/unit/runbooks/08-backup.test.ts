@@ -27,7 +27,7 @@ const running = (backups: Record<string, Manifest[]> = {}) => {
     output: (_, script, { name }) => {
       if (script === listManifests(demo)) return backups[name]?.map(one => JSON.stringify(one)).join('\n')
       if (script.endsWith('echo missing')) return String(execSync(script))
-      if (/^dd if=\S+\.db /.test(script)) return withChecksum('keys').toString('latin1')
+      if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
     },
   })
   for (const member of demo.members) {

@@ -37,7 +37,7 @@ export const running = async (backupError?: string) => {
     output: (m, script) => {
       if (/^(getent passwd etcd|other_uses)/.test(script)) return m.files.get(script)?.text
       if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
-      if (/^dd if=\S+\.db /.test(script)) return withChecksum('keys').toString('latin1')
+      if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
       if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)
       const removed = [...m.files.keys()].find(path => path.includes('.removed-'))
       if (script.endsWith("-name 'etcd3.etcd.*'"))

@@ -11,6 +11,7 @@ const SYMPTOMS = ['member-down', 'member-unasked', 'no-leader', 'stalled', 'unhe
 const BLOCKERS = [
   ...['unreadable', 'host-unreachable', 'interrupted', 'disk', 'mount', 'clock', 'deleted-certificate'],
   ...['former-member', 'unknown-member', 'unmanaged-etcd', 'other-cluster', 'version', 'backup-directory'],
+  'coreutils',
 ]
 
 const isAbout = ({ host }: Finding, members: { name: string }[]): boolean =>

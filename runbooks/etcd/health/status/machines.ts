@@ -5,6 +5,7 @@ import { type ClusterState, isMember } from '../../cluster/state.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 import { fail, warn } from '../finding.ts'
 import { clockSkew } from '../preflight/clock.ts'
+import { brokenCoreutils } from '../preflight/coreutils.ts'
 import { diskProblems } from '../preflight/disks.ts'
 import { merged } from '../preflight/findings.ts'
 import type { Finding } from './table.ts'
@@ -33,11 +34,21 @@ const mountFindings = async (state: ClusterState): Promise<Finding[]> => {
   return data ? [fail('mount', data.message, data.details.next), ...warnings] : warnings
 }
 
-/** What preflight knows about clocks and disks. A disk problem is urgent only on a member that is down. */
+const toolFindings = async (host: Host): Promise<Finding[]> =>
+  (await allProblems(brokenCoreutils(host))).map(({ message, details }) => ({
+    ...warn('coreutils', `${message}: ${details.because}`, details.next),
+    host: host.name,
+  }))
+
+/** What preflight knows about clocks, disks and tools. A disk problem is urgent only on a member that is down. */
 export const machineFindings = async (state: ClusterState): Promise<Finding[]> => {
   const hosts = reachable(hostsOf(state))
   const down = hosts.filter(host => isMember(host) && !host.status).map(({ name }) => name)
-  const [problems, mounts] = await Promise.all([onAll(hosts, problemsOn), mountFindings(state)])
+  const [problems, mounts, tools] = await Promise.all([
+    onAll(hosts, problemsOn),
+    mountFindings(state),
+    onAll(hosts, toolFindings),
+  ])
   const findings = merged(problems.flat()).map(({ sentence, next, equal }) => {
     const { kind } = equal[0]!.problem
     if (kind === 'local-clock') return warn(kind, sentence, next)
@@ -47,5 +58,5 @@ export const machineFindings = async (state: ClusterState): Promise<Finding[]> =
     const finding = (isUrgent ? fail : warn)(kind === 'clock' ? kind : 'mount', sentence, next)
     return equal[1] ? finding : { ...finding, host: equal[0]!.host }
   })
-  return [...mounts, ...findings]
+  return [...mounts, ...tools.flat(), ...findings]
 }

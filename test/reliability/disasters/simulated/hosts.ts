@@ -184,7 +184,7 @@ export const withRaft = (
     if (script.startsWith('ls ') && node.disk.files.has(script.slice(3))) return script.slice(3)
     if (script.startsWith(`ls -d ${paths.backupDirectory(spec)}`)) return own[0]?.file
     if (script === listManifests(spec)) return own.map(manifest => JSON.stringify(manifest)).join('\n')
-    if (/^dd if=\S+\.db /.test(script))
+    if (/^cat \S+\.db$/.test(script))
       return snapshots.get(/[0-9a-f]{64}/.exec(`${script} ${survivor}`)![0])!.bytes.toString('latin1')
     if (raft.runs(node)) return etcdOutput(raft, node, script)
     if (script.startsWith('probe_commit')) return 'unknown'

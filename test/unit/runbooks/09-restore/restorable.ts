@@ -255,7 +255,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       if (script === '/usr/bin/etcd --version') return m.files.get('/usr/bin/etcd')?.text
       if (script.includes('hashkv') && m.runs)
         return JSON.stringify([{ HashKV: { hash: play.hashes[host.name] ?? keysOf(host) } }])
-      if (/^dd if=\S+\.db /.test(script)) {
+      if (/^cat \S+\.db$/.test(script)) {
         const known = [...contents].find(([name]) => script.includes(name))
         return known?.[1].toString('latin1') ?? ''
       }

@@ -33,6 +33,7 @@ export const SAMPLES: Record<string, string> = {
   health_pages: '{"health":"true"}',
   last_start: '{"msg":"failed","error":"invalid database"}',
   etcdctl_error: 'Error: remote error: tls: bad certificate',
+  broken_tools: '',
   package_version: '2.0.1',
   package_owners: '/usr/bin/etcd etcd-server 3.5.33-1',
   installed_packages: 'manager apt\ninstalled etcd-server 3.6.17-1 ii',

@@ -15,6 +15,7 @@ export const PASS_EVERY_GUARD = [
 
 /** In each state of the guard. A runbook without an option stands for all its options. */
 export const PASS_GUARD: Record<GuardName, string[]> = {
+  'broken-coreutils': ['11-members --replace'],
   'planted-file': ['11-members --replace'],
   'unfinished-run': ['11-members --replace'],
   'former-member': ['11-members --replace', '16-move --back'],

@@ -152,6 +152,7 @@ export const ROWS: Record<string, Row[]> = {
         ['a pki/ that lacks a client', /is older than the cluster/],
         ['a write-ahead log below a missing mount', /but etcd has its files there/],
         ['a directory for binaries that all users can change', /other than root can change/],
+        ['an install without -T', /cannot use the coreutils/],
         [BAD_CERTIFICATE, /etcd2 runs, but/],
       ] as const
     ).map(([state, thenRefuses]) => ({

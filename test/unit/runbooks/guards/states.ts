@@ -67,6 +67,15 @@ const interrupt = (w: Secured, again: string) =>
 
 /** For each guard, the states that it must refuse. */
 export const STATES: Record<GuardName, State[]> = {
+  'broken-coreutils': [
+    [
+      'an install without -T',
+      /cannot use the coreutils of etcd2/,
+      w => {
+        w.answers['etcd2 output broken_tools'] = 'install'
+      },
+    ],
+  ],
   'planted-file': [
     [
       'a marker file of the etcd user',

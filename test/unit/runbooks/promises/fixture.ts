@@ -29,7 +29,7 @@ export const emptyHosts = (lines: string[] = [], more: More = {}) => {
     },
     output: (machine, script, host) => {
       if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
-      if (/^dd if=\S+\.db /.test(script)) return withChecksum('keys').toString('latin1')
+      if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
       return more.output?.(machine, script, host)
     },
   })
