@@ -50,7 +50,9 @@ export const sandbox = (t: TestContext, moved: Record<string, string> = {}) => {
   for (const name of ['session', 'run', 'stubs', 'counted', 'work']) mkdirSync(at(name))
 
   const run = async (calls: Script[], env: Record<string, string> = {}, path = 'stubs'): Promise<Ran> => {
-    const { text, uploads } = render(sh`. "$SESSION/functions"\nCLIENT_PORT=2379 PROBE_TIMEOUT=1\nset -eu\n${calls}`)
+    const { text, uploads } = render(
+      sh`. "$SESSION/functions"\nCLIENT_PORT=2379 PROBE_TIMEOUT=1\nset -eu\n${calls}`,
+    )
     for (const [name, { read }] of uploads) writeFileSync(join(at('session'), name), bytesOf(await read()))
     const places = Object.entries({ '/run/etcd-runbooks': 'run', ...moved })
     const inside = (script: string) =>
