@@ -303,6 +303,8 @@ if [ "$*" = metrics ]; then
   exit
 fi
 [ $# = 0 ] || die 2 'usage: etcd-backup [metrics]'
+# During an upgrade with packages, a member has no etcdutl until its own turn.
+if [ ! -x "$RESTORER" ] && "$ETCDCTL" version 2>&1 | grep -q '^etcdctl version: 3\.4\.'; then RESTORER=$ETCDCTL; fi
 for program in "$ETCDCTL" "$RESTORER"; do
   [ -x "$program" ] || die 2 "$program is missing. Run runbooks 01 and 08"
 done

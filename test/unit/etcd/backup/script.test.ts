@@ -7,6 +7,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  rmSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
@@ -243,6 +244,17 @@ test('etcd 3.4 restores with etcdctl, because it has no etcdutl', () => {
     template('etcd-backup.sh', backupProgramValues(of, of.members[0]!)),
     /^RESTORER=\S+\/3\.4\.37\/etcdctl$/m,
   )
+})
+
+test('without etcdutl, only a member that still has etcd 3.4 takes a backup', () => {
+  for (const [version, status] of Object.entries({ '3.4.23': 0, '3.6.14': 2 })) {
+    const { run, bin } = host()
+    rmSync(join(bin, 'etcdutl'))
+    writeFileSync(join(bin, 'etcdctl'), `[ $1 != version ] || echo etcdctl version: ${version}`, {
+      flag: 'a',
+    })
+    assert.equal(run().status, status)
+  }
 })
 
 for (const step of ['save', 'restore'])
