@@ -53,7 +53,8 @@ export default runbook(
     // 2. Create the directories. A package or an earlier installation may have given /var/lib/etcd to the user etcd.
     await giveDataParentsToRoot(run, members)
     await ensure('Create the etcd system user', members, () => [etcdUser])
-    await ensure('Create the data directory', members, member => [noTmpfilesRule, ...dataDirectories(member)])
+    await ensure('Create the data directory', members, member => dataDirectories(member))
+    await ensure("Hide the tmpfiles rule of etcd's package", members, () => [noTmpfilesRule])
   },
 )
 
