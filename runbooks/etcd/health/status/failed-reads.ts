@@ -113,7 +113,7 @@ const neededReads = (cluster: Cluster): Record<string, string[]> => ({
   'former-host': [paths.sslDirectory],
   'removed-load-balancer': [paths.revokedFile, paths.balancerSsl.directory],
   'unlisted-user': [paths.pair('client').certificate],
-  'credentials-unknown': ['users_and_roles'],
+  'credentials-unknown': ['auth_state', 'users_and_roles'],
   'no-backup': [paths.backupDirectory(cluster)],
   'unlisted-backup': [paths.backupDirectory(cluster)],
   'old-backup': [paths.backupDirectory(cluster)],
