@@ -44,6 +44,7 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
   wanted "$TO"
   adapt_lab
   run -0 runbook 10-upgrade --yes
+  [[ $output != *' keeps etcd '* ]]
   [ "$(running)" = "etcd Version: $TO" ]
 }
 

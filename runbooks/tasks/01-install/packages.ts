@@ -13,7 +13,7 @@ import { program, unitFile } from '../../etcd/inventory/paths.ts'
 
 // install.from: package. etcd/install/packages.ts has the commands of apt-get and dnf.
 
-export async function installPackages({ cluster, members, check, change, ensure, report }: Run) {
+export async function installPackages({ name, cluster, members, check, change, ensure, report }: Run) {
   const { version } = cluster.etcd
   await check('Check for an unmanaged etcd', members.map(otherEtcdProcess))
 
@@ -33,7 +33,8 @@ export async function installPackages({ cluster, members, check, change, ensure,
   )
   const others = inspected.filter(member => !postponed.includes(member))
   await ensure(`Install and hold the packages of etcd ${version}`, others, packagedEtcd)
-  await report((await inspectMembers(postponed)).map(postponedPackages))
+  // 10-upgrade changes these packages itself.
+  if (name !== '10-upgrade') await report((await inspectMembers(postponed)).map(postponedPackages))
 }
 
 async function needsRefresh(member: Host) {
