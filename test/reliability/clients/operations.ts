@@ -17,6 +17,13 @@ export type Operation = {
   run: (operator: Operator) => Promise<unknown>
 }
 
+const secondUpgrade: Operation = {
+  id: 'second upgrade',
+  title: '`10-upgrade`: to etcd 3.6, with authentication on',
+  isPrerequisite: true,
+  run: ({ setVersion, apply }) => setVersion().then(() => apply('10-upgrade')),
+}
+
 /** In the order of a cluster's life. It starts with etcd 3.4, and with authentication off. */
 export const OPERATIONS: Operation[] = [
   {
@@ -43,8 +50,9 @@ export const OPERATIONS: Operation[] = [
     id: 'patch',
     title: '`all`: a patch release',
     isPrerequisite: true,
-    run: ({ setVersion, apply }) => setVersion().then(() => apply('all')),
+    run: ({ setVersion, apply }) => setVersion('3.5.30').then(() => apply('all')),
   },
+  ...(process.env['ETCD_RUNBOOKS_ETCD']?.startsWith('3.6.') ? [secondUpgrade] : []),
   {
     id: 'roll',
     title: '`04-cluster`: a rolling restart',

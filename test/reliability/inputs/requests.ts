@@ -61,7 +61,9 @@ export const requests: Entry[] = [
     {
       arrange: ({ inventory }) =>
         inventory(text =>
-          text.replace(/version: .*/, 'version: 3.6.14').replace(/amd64: \w+/, `amd64: ${'a'.repeat(64)}`),
+          text
+            .replace(/version: .*/, `version: ${text.includes('version: 3.6.') ? '3.7.1' : '3.6.14'}`)
+            .replace(/amd64: \w+/, `amd64: ${'a'.repeat(64)}`),
         ),
     },
     'is another minor version',

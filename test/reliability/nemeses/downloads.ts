@@ -7,24 +7,30 @@ import { program } from '../lab.ts'
 import type { Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
-/** A fake version with a generated archive. */
-export const NEXT = '3.5.99'
-const NAME = `etcd-v${NEXT}-linux-amd64`
+/** A fake patch release of the inventory's minor version. */
+export const nextPatch = ({ lab }: Testbed): string =>
+  `${/version: (\d+\.\d+)/.exec(readFileSync(lab.inventory, 'utf8'))![1]}.99`
+const nameOf = (testbed: Testbed) => `etcd-v${nextPatch(testbed)}-linux-amd64`
 const PROGRAMS = ['etcd', 'etcdctl', 'etcdutl']
 
-const folderOf = ({ lab }: Testbed): string => `${labPaths(lab.name).mirror}/etcd/v${NEXT}`
+const folderOf = (testbed: Testbed): string =>
+  `${labPaths(testbed.lab.name).mirror}/etcd/v${nextPatch(testbed)}`
 
 /** A release archive with fake programs. Optionally, only etcd is fake. */
-export const archiveOf = async (text: Buffer | string, others?: string): Promise<Buffer> => {
+export const archiveOf = async (
+  testbed: Testbed,
+  text: Buffer | string,
+  others?: string,
+): Promise<Buffer> => {
   const folder = mkdtempSync(join(tmpdir(), 'archive-'))
-  const programs = `${folder}/${NAME}`
+  const programs = `${folder}/${nameOf(testbed)}`
   mkdirSync(programs)
   for (const name of PROGRAMS) writeFileSync(`${programs}/${name}`, text, { mode: 0o755 })
   if (others) {
     const real = ['--strip-components=1', '--wildcards', '*/etcdctl', '*/etcdutl']
     await program('tar', ['-C', programs, '-xzf', others, ...real])
   }
-  await program('tar', ['-C', folder, '-czf', `${folder}/archive.tar.gz`, NAME])
+  await program('tar', ['-C', folder, '-czf', `${folder}/archive.tar.gz`, nameOf(testbed)])
   const archive = readFileSync(`${folder}/archive.tar.gz`)
   rmSync(folder, { recursive: true })
   return archive
@@ -35,10 +41,10 @@ const sumOf = (archive: Buffer): string => createHash('sha256').update(archive).
 /** Puts an archive on the mirror, and its expected checksum into the inventory. */
 export const publish = (testbed: Testbed, archive: Buffer, expected = archive): void => {
   mkdirSync(folderOf(testbed), { recursive: true })
-  writeFileSync(`${folderOf(testbed)}/${NAME}.tar.gz`, archive)
+  writeFileSync(`${folderOf(testbed)}/${nameOf(testbed)}.tar.gz`, archive)
   testbed.inventory(text =>
     text
-      .replace(/version: .*/, `version: ${NEXT}`)
+      .replace(/version: .*/, `version: ${nextPatch(testbed)}`)
       .replace(/sha256: .*/, `sha256: { amd64: ${sumOf(expected)} }`),
   )
 }
@@ -63,15 +69,15 @@ const foreign = (): Buffer => {
 }
 
 /** @throws Error if the bad download was installed or linked */
-const untouched = async ({ inside, members }: Testbed): Promise<undefined> => {
-  for (const member of members) {
-    const found = await inside(
+const untouched = async (testbed: Testbed): Promise<undefined> => {
+  for (const member of testbed.members) {
+    const found = await testbed.inside(
       member,
       'sh',
       '-c',
-      `ls -d /opt/etcd/${NEXT} 2>/dev/null; readlink /opt/etcd/bin/etcd`,
+      `ls -d /opt/etcd/${nextPatch(testbed)} 2>/dev/null; readlink /opt/etcd/bin/etcd`,
     )
-    if (found.includes(NEXT)) throw new Error(`${member} has ${found}`)
+    if (found.includes(nextPatch(testbed))) throw new Error(`${member} has ${found}`)
   }
   return undefined
 }
@@ -88,7 +94,7 @@ const flipped = (archive: Buffer): Buffer => {
 const DOWNLOADS: [
   id: string,
   title: string,
-  come: (good: Buffer) => Promise<Buffer>,
+  come: (good: Buffer, testbed: Testbed) => Promise<Buffer>,
   known: boolean,
   says: RegExp,
 ][] = [
@@ -104,14 +110,14 @@ const DOWNLOADS: [
   [
     'N26 · architecture',
     'its programs are for another machine',
-    () => archiveOf(foreign()),
+    (_, testbed) => archiveOf(testbed, foreign()),
     true,
     /wrong architecture/,
   ],
   [
     'N26 · version',
     'its programs are of an old version',
-    () => archiveOf(saying('3.5.0')),
+    (_, testbed) => archiveOf(testbed, saying('3.5.0')),
     true,
     /prints 'etcd Version: 3\.5\.0', expected/,
   ],
@@ -128,8 +134,8 @@ export const downloads: Nemesis[] = DOWNLOADS.map(([id, title, come, known, says
   when: 'before',
   inject: async testbed => {
     inventory = readFileSync(testbed.lab.inventory, 'utf8')
-    const good = await archiveOf(saying(NEXT))
-    const comes = await come(good)
+    const good = await archiveOf(testbed, saying(nextPatch(testbed)))
+    const comes = await come(good, testbed)
     publish(testbed, comes, known ? comes : good)
   },
   check: untouched,

@@ -2,7 +2,7 @@ import type { Event } from '../../../lib/output/events.ts'
 import { compareVersions } from '../../../runbooks/etcd/inventory/releases.ts'
 import { type Release, releasesAtHand } from '../../lab/releases.ts'
 import type { Testbed } from '../testbed.ts'
-import { archiveOf, NEXT, publish, saying, withdraw } from './downloads.ts'
+import { archiveOf, nextPatch, publish, saying, withdraw } from './downloads.ts'
 import type { Nemesis, Struck } from './nemesis.ts'
 
 const ALL = { book: 'all', flags: ['--yes', '--wait', '2m'] }
@@ -74,7 +74,7 @@ export const upgrades: Nemesis[] = [
     when: 'before',
     inject: async testbed => {
       before = await versionsOf(testbed)
-      publish(testbed, await archiveOf(saying(NEXT), (await newest()).file))
+      publish(testbed, await archiveOf(testbed, saying(nextPatch(testbed)), (await newest()).file))
     },
     check: asBefore,
     heal: async testbed => withdraw(testbed),
