@@ -3,7 +3,7 @@ import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listedFew, names } from '../../../lib/util/text.ts'
-import { inspect } from '../cluster/state.ts'
+import { inspect, inspectMembers, isInFormedCluster } from '../cluster/state.ts'
 import { pair } from '../inventory/paths.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { keptNames } from '../pki/host-names.ts'
@@ -20,7 +20,9 @@ export async function wouldRemoveNames({ name, cluster, members }: Run, { movesM
     const [installed, kept] = await Promise.all([member.text(pair('server').certificate), keptNames(member)])
     return lostNames(member, installed, kept.server).items.filter(one => !(movesMachines && isIP(one)))
   }
-  const losing = await hostsWhere(reachable(members), async member => (await lostOn(member)).length)
+  // A machine that joins has no clients yet, but it may have the certificate of a former member.
+  const inCluster = (await inspectMembers(reachable(members))).filter(isInFormedCluster)
+  const losing = await hostsWhere(inCluster, async member => (await lostOn(member)).length)
   if (!losing.length) return
   const unowned = await unownedCertificates(await inspect(cluster))
   if (unowned.some(({ kind }) => kind === 'load-balancer')) return
