@@ -8,7 +8,7 @@ load cluster/checks.bash
 
 setup_file() {
   lab_up e2e-interrupted --lbs 0
-  for book in 01-install 02-unit 03-datadir 05-pki; do runbook "$book"; done
+  for book in 00-preflight 01-install 02-unit 03-datadir 05-pki; do runbook "$book"; done
 }
 
 teardown_file() {
