@@ -97,7 +97,7 @@ has_corrupt_alarm() { ctl etcd1 alarm list | grep CORRUPT; }
   [ "$(pids)" = "$before" ]
 
   run -1 runbook status
-  [[ $output == *'Alarm CORRUPT: the data of etcd3'*'--replace etcd3'*'alarm disarm'*'CORRUPT stops writes'* ]]
+  [[ $output == *'Alarm CORRUPT'*'To keep the data of etcd1, etcd2,'*'--replace etcd3'*'alarm disarm'*'CORRUPT stops writes'* ]]
   runbook 11-members --replace etcd3 --confirm-cluster "$LAB"
   etcdctls etcd1 alarm disarm
   [ "$(ctl etcd3 get /canary --print-value-only)" = original-value ]
