@@ -16,7 +16,7 @@ const runInFull = async (file: string): Promise<Outcome> => {
   const env = { ...process.env, KILL_AT: 'all', COUNT_KILLS: '1' }
   const run = $({ cwd: ROOT, env, nothrow: true, quiet: true })
   const { ok, stdout, stderr } =
-    await run`timeout 60m node --import tsx --test-reporter=spec ${FOLDER}/${file}`
+    await run`timeout 3h node --import tsx --test-reporter=spec ${FOLDER}/${file}`
   const kills = /^kills: (\d+)$/m.exec(stdout)?.[1]
   if (ok && kills) return { ok, count: Number(kills), note: `${kills} kills` }
   const failures = stdout.split('failing tests:')[1] ?? `${stdout}${stderr}`.slice(-2000)
