@@ -152,7 +152,7 @@ export const unmanaged: Entry[] = [
     },
     `${DATA} on etcd2 holds the data of an etcd that these runbooks did not set up`,
     'it was neither changed nor started',
-    `mv ${DATA} ${DATA}.old`,
+    `mv -T ${DATA} ${DATA}.old`,
   ),
   machine(
     '75h',

@@ -121,6 +121,8 @@ const FREE = `timeout ${HEARTBEAT.limit + SLACK} sh -c 'until flock -n /run/etcd
 export const vanished = (lab: TestLab): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
     const running = await changing(one, retention(3001))
+    // Otherwise this short run can finish before its connections are cut.
+    signal([pidOf(running)], 'SIGSTOP')
     const pids = [pidOf(running), ...sshOf(running)]
     const mend = await cutOff(lab, running)
     const gone = performance.now()

@@ -149,6 +149,7 @@ export const outages: Disaster[] = [
     id: 'silent corruption',
     title: 'Values change in the database file of one member',
     faults: { etcd3: changedValue },
+    finding: /^different-data: .*etcd1, etcd2 .* or etcd3 /,
   },
   {
     id: 'corruption alarm',
@@ -167,7 +168,7 @@ export const outages: Disaster[] = [
       const url = `https://${testbed.address('etcd3')}:2380`
       await shell(testbed, 'etcd3', `${ETCDCTL} snapshot save /root/snapshot.db`)
       await whileDown(`rm -r "$data"
-        ${ETCDCTL} snapshot restore /root/snapshot.db --data-dir "$data" --name etcd3 \\
+        /opt/etcd/bin/etcdutl snapshot restore /root/snapshot.db --data-dir "$data" --name etcd3 \\
           --initial-cluster etcd3=${url} --initial-advertise-peer-urls ${url}
         chown -R etcd: "$data"`)(testbed, 'etcd3')
     },
