@@ -109,11 +109,9 @@ export const partitions: Nemesis[] = [
     heal: async testbed => {
       await open(testbed)
       // TCP has backed off, so the connections recover only after a while.
-      const list = await eventually(
-        'the leader answers',
-        async () => shell(testbed, await testbed.leader(), '/opt/etcd/bin/etcdctls member list'),
-        120,
-      )
+      const etcdctl = (words: string) => shell(testbed, 'etcd1', `/opt/etcd/bin/etcdctls ${words} 2>&1`)
+      await eventually('all members are healthy', () => etcdctl('endpoint health --cluster'), 120)
+      const list = await etcdctl('member list')
       if (list.trim().split('\n').length !== 3) throw new Error(`a member is gone: ${list}`)
     },
     exits: [0, 1, 5],
