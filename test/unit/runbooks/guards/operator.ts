@@ -76,6 +76,10 @@ export const operatorOf = (w: World, inventory?: ClusterSpec): Site => {
       for (const node of w.hosts.nodes) node.away = undefined
       return 'put new machines in the inventory'
     }
+    if (advice.startsWith('switch to GNU coreutils')) {
+      delete w.answers[`${message.split(' ').at(-1)} output broken_tools`]
+      return 'switch to GNU coreutils'
+    }
     const [edit, version] = /^set etcd.version to ([\d.]+) /.exec(advice) ?? []
     if (version) {
       w.demo.etcd.version = version
