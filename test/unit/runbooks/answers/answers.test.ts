@@ -46,13 +46,15 @@ const isAllowed = ({ host, query }: Read, { kind, text, host: target = host }: L
     (kind === 'local content' && text.startsWith('clusters:'))
   if (isImport && /^output (describe_process|readlink -f)/.test(query)) return true
   if (kind === 'crash' || target !== host) return false
-  if (kind === 'upload' || kind === 'local content') return COPIED.test(query)
+  // The marker of 17-adopt has the paths of its command.
+  const isMarker = kind === 'upload' && text.includes('"again":"17-adopt.ts"')
+  if (!isMarker && (kind === 'upload' || kind === 'local content')) return COPIED.test(query)
   if (DATA_IN_ETCD.test(query) && !/^local|login/.test(kind))
     return !/(?<! -- .*)[ ']-(oEVIL|-expression)/.test(text)
   // A read may follow a link to any name. A change or advice needs a name without special characters.
   const form = kind === 'read' ? /^\// : /^\/[\w./,-]+$/
   return (
-    /^(read|command|advised command)$/.test(kind) &&
+    /^(read|command|advised command|upload)$/.test(kind) &&
     OWN_PATHS.some(read => read.test(query)) &&
     hostileWords(text).every(word => form.test(word) && posix.normalize(word) === word)
   )

@@ -62,10 +62,12 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   storedEntry(member, '1'),
   installedEtcd(member),
   uncoveredAddress(like(member, { peerAddress: '10.0.1.11' }), []),
-  isAheadOf(member, like(member, { status: { ...member.status, revision: 99 } })),
+  member.status && isAheadOf(member, like(member, { status: { ...member.status, revision: 99 } })),
   differentHistories({
     ...member.cluster,
-    members: member.cluster.members.map(one => like(one, { status: { ...one.status, size: 1e9 } })),
+    members: member.cluster.members.map(one =>
+      like(one, { status: one.status && { ...one.status, size: 1e9 } }),
+    ),
   }),
   fsyncProblem(like(member, { hasData: false })),
   wrongDnsRecords([member.cluster.members[1]!]),
