@@ -77,3 +77,15 @@ break_restored() {
   all_serve
   [ "$(value)" = client ]
 }
+
+@test "after the loss of all data, an old inventory needs only the edit and the advised restore" {
+  lab_up e2e-restore-version --lbs 0 --etcd 3.4.23
+  runbook all --yes
+  each sh -c 'systemctl stop etcd && rm -rf /var/lib/etcd/*.etcd'
+  run -5 restore --set-up
+  [[ $output == *'set etcd.version to 3.5.'* && $output != *01-install.ts* ]]
+  wanted 3.5.30
+  bash -ec "$(printed '.*09-restore.ts .*--set-up') --confirm-cluster $LAB" </dev/null
+  all_serve
+  [ "$(value)" = snapshot ]
+}

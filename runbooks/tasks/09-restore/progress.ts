@@ -6,6 +6,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { type Marker, markerOf, type NewCluster, parseMarker } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, type Member } from '../../etcd/cluster/state.ts'
+import { isEmpty } from '../../etcd/health/recovery.ts'
 import { restoredMarker } from '../../etcd/inventory/paths.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
 import { preparedOn, snapshotCopy, staging } from './staging.ts'
@@ -19,6 +20,9 @@ export const restoreMarkerOf = (member: Member): RestoreMarker | undefined => {
   const marker = markerOf(member)
   return marker?.newCluster && { ...marker, newCluster: marker.newCluster }
 }
+
+/** Whether --set-up installs etcd on this member. A member is also empty between the two renames of an interrupted restore. */
+export const needsSetUp = (member: Member): boolean => isEmpty(member) && !restoreMarkerOf(member)
 
 /** The marker of an unfinished restore. A decision to give up wins. @throws Problem exit 5 if members disagree */
 export const interruptedRestore = async (cluster: Cluster): Promise<RestoreMarker | undefined> => {

@@ -5,18 +5,16 @@ import datadir from '../../03-datadir.ts'
 import pki from '../../05-pki.ts'
 import { inspect, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { survivorsOf } from '../../etcd/health/data.ts'
-import { isEmpty } from '../../etcd/health/recovery.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { findSnapshot } from './choose-snapshot.ts'
 import type { RestoreRun } from './options.ts'
-import { restoreMarkerOf } from './progress.ts'
+import { needsSetUp } from './progress.ts'
 
 /** --set-up: gives members without data everything that etcd needs to start. It starts nothing. */
 export async function setUpNewMachines(run: RestoreRun): Promise<void> {
   const { cluster, include } = run
   const state = await inspect(cluster)
-  // A member is also empty between the two renames of an interrupted restore.
-  const empty = state.members.filter(member => isEmpty(member) && !restoreMarkerOf(member))
+  const empty = state.members.filter(needsSetUp)
   if (!empty.length) return
   const usesTls = empty.some(member => tlsPhaseFor(member) !== 'plain')
 

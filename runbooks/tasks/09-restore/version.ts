@@ -9,6 +9,7 @@ import { installedEtcd } from '../../etcd/install/release.ts'
 import { compareVersions, minor, minorNumber, newestOf, supports } from '../../etcd/inventory/releases.ts'
 import { dataVersion } from './data-version.ts'
 import { includedMembers, type RestoreRun, restoreCommand } from './options.ts'
+import { needsSetUp } from './progress.ts'
 
 /** The oldest version that a member's unit starts. */
 export const oldestVersionOn = async (members: Host[]): Promise<string> =>
@@ -63,12 +64,14 @@ export const versionMismatch = async (run: RestoreRun, snapshot: Snapshot) => {
     // The advice names the file: an upgrade takes a backup, which changes what `latest` means.
     const words =
       run.options.own.list('without').length < members.length ? ['--snapshot', path] : ['--from-survivor']
+    const installsEtcd = run.options.own.has('set-up') && (await inspectMembers(members)).every(needsSetUp)
     return refused(`${path} was saved by etcd ${saved}, but ${names(hosts)} would start it with ${version}`, {
       because,
       state: 'no data was replaced',
       next: [
-        await howToChangeVersion(run, version, target),
-        'restore the snapshot:',
+        installsEtcd
+          ? `set etcd.version to ${target} in the inventory, then:`
+          : [await howToChangeVersion(run, version, target), 'restore the snapshot:'],
         restoreCommand(run, words, snapshot),
       ],
     })

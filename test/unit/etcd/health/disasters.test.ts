@@ -44,6 +44,7 @@ const OLD_INVENTORIES: [Disaster['before'], ...Disaster['events']][] = [
   ['an upgrade', ['stopped', 1, 2, 3]],
   ['an upgrade', ['hung disk', 2], ['stopped', 1, 3]],
   ['an upgrade', ['new address', 2], ['backup', 1], ['empty disk', 1, 2, 3]],
+  ['an upgrade', ['backup', 2], ['clock ahead', 3], ['clock ahead', 1], ['empty disk', 1, 2, 3]],
 ]
 
 for (const disaster of [

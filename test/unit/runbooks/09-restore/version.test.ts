@@ -20,8 +20,8 @@ const running = (version: string, inventory = version) => {
   return w
 }
 /** The advice of a refusal that has stopped no member. */
-const advice = async (w: ReturnType<typeof restorable>, snapshot: string): Promise<string> => {
-  const problem = (await w.restore(['--snapshot', snapshot]).catch(error => error)) as Problem
+const advice = async (w: ReturnType<typeof restorable>, ...words: string[]): Promise<string> => {
+  const problem = (await w.restore(['--snapshot', ...words]).catch(error => error)) as Problem
   assert.match(String(problem.message), /was saved by etcd .* would start it with/)
   assert.equal(problem.exit, 5)
   assert.doesNotMatch(w.log.join(), /systemctl stop|snapshot restore/)
@@ -47,7 +47,10 @@ test('a snapshot that is two minor versions older needs a downgrade first', asyn
 test('a cluster that is down gets advice that needs no quorum', async () => {
   const w = running('3.5.33')
   for (const machine of w.machines.values()) machine.runs = false
-  assert.match(await advice(w, savedBy('3.6.1').path), /systemctl stop.*01-install.*02-unit.*09-restore/s)
+  const { path } = savedBy('3.6.1')
+  // --set-up installs nothing on members with data.
+  for (const more of [[], ['--set-up']])
+    assert.match(await advice(w, path, ...more), /systemctl stop.*01-install.*02-unit.*09-restore/s)
 })
 
 test('a cluster that is down goes to a newer version, if the operator follows the advice', async () => {
