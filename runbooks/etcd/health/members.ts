@@ -2,7 +2,7 @@ import { type Advice, adviceLines, listOption, runbookCommand, warning } from '.
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
-import { leftOutBy, markerOf } from '../cluster/marker.ts'
+import { leftOutBy, markerOf, mustStayOff } from '../cluster/marker.ts'
 import { hasNewPeerAddress, listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { adoptionAdvice } from '../cluster/other-etcd.ts'
 import { canBeReplaced, cutOffFrom, readQuorum } from '../cluster/quorum.ts'
@@ -82,6 +82,16 @@ function* unreachableMember(member: Member, diagnosis: Diagnosis): Findings {
   }
   if (refusesLogin(member)) return yield finding
   const away = state.members.filter(({ unreachable }) => unreachable)
+  if (diagnosis.leftOut.includes(member)) {
+    // Only the member list shows whether it has joined since then.
+    const doubt = state.lists.length ? '' : 'Unless 11-members has added it again, '
+    const message = `${member.name} can't be reached over ssh, and the last restore left it out`
+    return yield {
+      ...finding,
+      message,
+      next: [doubt + mustStayOff([member.name]), ifGone(member, away, diagnosis)],
+    }
+  }
   // A machine that has left cannot show its marker file while it is off.
   const mayHaveLeft = !away.every(isKnownMember)
   yield { ...finding, next: [finding.next, mayHaveLeft && UPDATE_INVENTORY, ifGone(member, away, diagnosis)] }

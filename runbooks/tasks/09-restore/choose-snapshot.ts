@@ -26,7 +26,7 @@ import { goodBackups, type Manifest, newestFirst } from '../../etcd/backup/manif
 import { allBackups, copiesElsewhere, fetchFromRepository } from '../../etcd/backup/restic/copies.ts'
 import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { oldBackupDirectory, unlistedBackups } from '../../etcd/backup/unlisted.ts'
-import { type NewCluster, writeJson } from '../../etcd/cluster/marker.ts'
+import { lastRestore, type NewCluster, writeJson } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
@@ -43,7 +43,6 @@ import {
 } from './options.ts'
 import { confirmRestore } from './patroni.ts'
 import { endsAuth, restoreQuestion } from './preview.ts'
-import { lastRestore } from './progress.ts'
 import { snapshotCopy, staging, suspectCopy } from './staging.ts'
 
 /** Finds the snapshot that --snapshot names. A member's backup is confirmed and fetched. Undefined if already restored. */

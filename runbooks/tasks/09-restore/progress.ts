@@ -4,10 +4,9 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
-import { type Marker, markerOf, type NewCluster, parseMarker } from '../../etcd/cluster/marker.ts'
+import { lastRestore, type Marker, markerOf, type NewCluster } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
-import { restoredMarker } from '../../etcd/inventory/paths.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
 import { preparedOn, snapshotCopy, staging } from './staging.ts'
 
@@ -34,10 +33,6 @@ export const interruptedRestore = async (cluster: Cluster): Promise<RestoreMarke
     })
   return markers.find(({ stage }) => stage === 'giving-up') ?? markers[0]
 }
-
-/** The marker of the last finished restore on a member. */
-export const lastRestore = async (host: Host): Promise<Marker | undefined> =>
-  parseMarker(await host.text(restoredMarker(host.cluster, host)))
 
 /** The peer URLs of the new cluster, by member name. */
 export const peersOf = ({ initialCluster }: NewCluster): Map<string, string> =>

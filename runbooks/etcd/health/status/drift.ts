@@ -36,7 +36,7 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
 }
 
 /** Members that have not joined. */
-export function* membership({ state, move, otherMembers, copiedData }: ClusterReading): Findings {
+export function* membership({ state, move, otherMembers, copiedData, leftOut }: ClusterReading): Findings {
   const entries = state.lists[0]?.members
   if (!entries || clustersOf(state).length > 1) return
   if (move) return yield warn('move', move.message, move.details.next)
@@ -58,7 +58,7 @@ export function* membership({ state, move, otherMembers, copiedData }: ClusterRe
         ['a restart corrects that:', runbookCommand('04-cluster', '--restart', '--limit', name)],
       )
     // An entry that never started may be this member, with a wrong address.
-    if (entry || entries.some(one => !one.name)) continue
+    if (entry || leftOut.includes(member) || entries.some(one => !one.name)) continue
     const message = `${name} is in the inventory, but is not a member of the cluster`
     const next = [
       UPDATE_INVENTORY,
