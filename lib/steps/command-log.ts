@@ -10,11 +10,11 @@ import { skipLocalCommands } from './zx-hooks.ts'
 const programOf = (line: string): string =>
   `${/^\s*([\w./-]+)(?:\s|$)/.exec(line)?.[1] ?? 'a local command'} …`
 
-/** Returns why a script must not be sent. `changing` has all hosts of the running steps. It is undefined for a read. */
+/** Returns why a script must not be sent. `restartedUnit` is set during this host's turn in a rolling restart. */
 export type ScriptCheck = (
   host: HostSpec & { cluster: ClusterSpec },
   script: string,
-  changing?: HostSpec[],
+  restartedUnit?: string,
 ) => Problem | undefined
 
 /** The only way to change a host. It records each command. In a plan, it records the commands and sends none. */
@@ -26,6 +26,9 @@ export const commandLog = (emit: Emit) => {
 
     /** The hosts of each step that is changing hosts now. */
     changing: new Set<HostSpec[]>(),
+
+    /** The unit that a rolling restart is restarting now, by machine. */
+    restarting: new Map<string, string>(),
 
     /** The `checkScript` of the running runbook. */
     checkScript: undefined as ScriptCheck | undefined,

@@ -2,7 +2,7 @@ import { basename } from 'node:path'
 import { PERMANENT, paste, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { simpleCommands } from '../../../lib/ssh/commands.ts'
 import type { ScriptCheck } from '../../../lib/steps/command-log.ts'
-import { names } from '../../../lib/util/text.ts'
+import { UNIT } from '../inventory/paths.ts'
 
 // Catches a slip in an own runbook. It is not a sandbox: a shell variable or a script on the host hides a command.
 
@@ -39,19 +39,14 @@ export const stopsEtcd = (script: string): boolean =>
     return STOPPING.some(pattern => pattern.test(`${[program, ...rest].join(' ')} `))
   })
 
-/** Allows such a command on a member only in a step that changes no other member. */
-export const plainRestart: ScriptCheck = (host, script, changing) => {
-  const members = host.cluster.members.filter(({ machine }) =>
-    [host, ...(changing ?? [])].some(one => one.machine === machine),
-  )
-  if (!members.some(({ machine }) => machine === host.machine) || !stopsEtcd(script)) return
-  if (members.length === 1 && changing?.some(({ machine }) => machine === host.machine)) return
-  return refused(`Your runbook would stop etcd on ${names(members)} without a check of quorum`, {
+/** Allows such a command on a member only in a rolling restart of etcd. Even one stop is too many if another member is down. */
+export const plainRestart: ScriptCheck = (host, script, restartedUnit) => {
+  const member = host.cluster.members.find(({ machine }) => machine === host.machine)
+  if (!member || restartedUnit === UNIT || !stopsEtcd(script)) return
+  return refused(`Your runbook would stop etcd on ${member.name} without a check of quorum`, {
     kind: PERMANENT,
     command: script,
-    because: changing
-      ? 'a change runs on all its hosts at the same time'
-      : 'host.$ must only read, because it also runs in a dry run',
+    because: 'a plain command does not wait until the other members are healthy',
     state: 'this command did not run',
     next: [
       'start your function with `async run => {`. To restart one member at a time, replace the whole loop or step with:',

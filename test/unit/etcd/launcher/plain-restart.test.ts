@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
-import { runbook } from '../../../../runbooks/etcd/index.ts'
+import { etcdService, runbook, sh } from '../../../../runbooks/etcd/index.ts'
 import { stopsEtcd } from '../../../../runbooks/etcd/launcher/plain-restart.ts'
 import { restarted } from '../../runbooks/promises/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -73,6 +75,14 @@ for (const [slip, script] of Object.entries<Script>({
   'a change on all members': run => run.change('Roll', run.members, restart),
   'changes at the same time': run => Promise.all(run.members.map(one => run.change('Roll', [one], restart))),
   'a change on another member': run => run.change('Roll', [run.members[0]!], () => restart(run.members[1]!)),
+  'a change on one member': run => run.change('Roll', [run.members[1]!], restart),
+  'a loop of changes': async ({ members, change }) => {
+    for (const member of members) await change('Reboot', [member], one => one.change`systemctl reboot`)
+  },
+  'the rolling restart of another service': run => {
+    const chrony = { ...etcdService(run), unit: 'chrony.service', restart: () => sh`reboot` }
+    return run.rolling('Roll', run.members, () => [], chrony, { mustRestart: run.members })
+  },
   'a change after an included runbook': async run => {
     await run.include(cluster)
     await run.change('Roll', run.members, restart)
@@ -88,10 +98,24 @@ for (const [slip, script] of Object.entries<Script>({
       })
   })
 
-test('a change on one member may restart it', async () => {
+test('a plain restart after restartEtcd is refused, also on the member that restarted last', async () => {
   const w = await started()
-  await w.run(own(run => run.change('Roll', [run.members[1]!], restart)))
+  const twice = own(async run => {
+    await run.restartEtcd([run.members[1]!])
+    await run.change('Roll', [run.members[1]!], restart)
+  })
+  await assert.rejects(w.run(twice), { exit: 5, message: /would stop etcd on etcd2/ })
   assert.deepEqual(restarted(w), ['etcd2'])
+})
+
+test('an own runbook next to the numbered runbooks keeps the check if it has a docs page', async t => {
+  const url = new URL('../../../../runbooks/20-roll.ts', import.meta.url).href
+  const exists = t.mock.method(fs, 'existsSync', () => true)
+  syncBuiltinESMExports()
+  const documented = runbook({ url }, { title: 'Roll' }, run => run.change('Roll', run.members, restart))
+  exists.mock.restore()
+  syncBuiltinESMExports()
+  await assert.rejects((await started()).run(documented), { exit: 5, message: /would stop etcd/ })
 })
 
 const roll = own(run => run.restartEtcd())
