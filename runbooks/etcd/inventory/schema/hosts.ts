@@ -18,7 +18,7 @@ const networkInterface = text('an interface name such as eth1', /^[A-Za-z0-9][A-
 // ProxyJump from ssh_config(5), limited to characters that are safe in an ssh argument.
 const jumpRule: Validator = value =>
   value.split(',').every(hop => {
-    const [, user, host = ''] = /^(?:([^@]*)@)?(\[[^\]]*\]|[^:]*)(?::\d{1,5})?$/.exec(hop) ?? []
+    const [, user, host = ''] = /^(?:(.*)@)?(\[[^\]]*\]|[^:]*)(?::\d{1,5})?$/.exec(hop) ?? []
     return (user === undefined || LOGIN.test(user)) && !addressRule(host.replace(/^\[(.*)\]$/, '$1'))
   })
     ? undefined

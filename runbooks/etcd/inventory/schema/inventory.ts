@@ -1,7 +1,7 @@
 import {
   directory,
   domain,
-  LOGIN,
+  GROUP,
   localPath,
   nameRule,
   network,
@@ -211,7 +211,7 @@ const cluster = section({
   monitoring: { about: 'Prometheus metrics. See 15-monitoring.', type: monitoring, default: {} },
   adminGroup: {
     about: 'Group that may use etcdctl with the admin certificate on members. Default: root only.',
-    type: text('a group', LOGIN),
+    type: text('a group', GROUP),
     example: 'etcd-admin',
   },
   hostsFile: {

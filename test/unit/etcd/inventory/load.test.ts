@@ -176,3 +176,11 @@ test('clusters do not share the object of a default', () => {
   const [first, second] = [1, 2].map(() => loaded(withLines('etcd: { style: file }'))[0]!)
   assert.notEqual(first!.etcd.config, second!.etcd.config)
 })
+
+test('company accounts can log in, also on a jump host', () => {
+  for (const user of ['first.last', 'Admin', 'me@corp.example', '4711a']) {
+    const { ssh } = loaded(withLines(`ssh: { user: ${user}, proxyJump: "${user}@gate:2222" }`))[0]!
+      .members[0]!
+    assert.deepEqual([ssh.user, ssh.proxyJump], [user, `${user}@gate:2222`])
+  }
+})
