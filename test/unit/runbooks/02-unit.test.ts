@@ -1,9 +1,11 @@
+import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import install from '../../../runbooks/01-install.ts'
 import unit from '../../../runbooks/02-unit.ts'
+import { adviceText } from '../simulation/advice.ts'
 import { assertResumes } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
-import { withConfig } from '../simulation/started.ts'
+import { started, withConfig } from '../simulation/started.ts'
 
 test('a first run resumes after a kill at any command', async () => {
   const prepare = async () => {
@@ -12,4 +14,13 @@ test('a first run resumes after a kill at any command', async () => {
     return w
   }
   await assertResumes(3, prepare, w => w.run(unit))
+})
+
+test('a changed unit of a running member leads to 04-cluster', async () => {
+  const w = await started()
+  const path = '/etc/systemd/system/etcd.service'
+  const [first] = w.machines.values()
+  w.write('etcd1', path, first!.files.get(path)!.text!.replace('[Service]', '[Service]\nNice=-5'))
+  await w.run(unit)
+  assert.match(adviceText(w.next()), /not applied.*04-cluster/s)
 })
