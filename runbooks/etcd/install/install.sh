@@ -32,7 +32,8 @@ require_sha256() { # ARCHIVE SHA256 SOURCE
   found=$(sha256_of "$1")
   [ "$found" != "$2" ] || return 0
   rm -rf "${1%/*}"
-  die "$3 has sha256 $found, expected $2; it was not unpacked"
+  die "$3 has sha256 $found, expected $2; it was not unpacked.
+If you changed etcd.version in the inventory, also update or remove etcd.sha256."
 }
 
 # Shown as: check that the binaries have the version $3, and move them to $2

@@ -112,11 +112,8 @@ const runs = (version: string) => ({
 const wanting = (version: string) =>
   cluster({ etcd: { ...cluster().etcd, version, sha256: { amd64: 'a'.repeat(64) } } })
 
-test('a running version with known corruption is warned about, with the reason', async () => {
-  const found = await onlyFinding({ etcd1: runs('3.5.2') }, wanting('3.5.33'))
-  assert.equal(found.message, 'it runs etcd 3.5.2, which has known bugs')
-  assert.match(found.because, /corrupt/)
-  assert.match(adviceText(found.next), /01-install and 04-cluster upgrade it to etcd /)
+test('a patch upgrade does not warn about the version that it replaces', async () => {
+  assert.deepEqual(await brief({ etcd1: runs('3.5.16') }, wanting('3.5.33')), [])
 })
 
 test('a member that is newer than the inventory is a warning', async () => {

@@ -3,7 +3,7 @@ import { KUBERNETES_ETCD_PATHS, otherEtcdProcess } from '../../cluster/other-etc
 import type { Member } from '../../cluster/state.ts'
 import { wouldEndUpgrade } from '../../cluster/versions.ts'
 import { UNIT, unitFile } from '../../inventory/paths.ts'
-import { checkVersion, compareVersions, minor } from '../../inventory/releases.ts'
+import { compareVersions, minor } from '../../inventory/releases.ts'
 import { uncoveredSourceAddress } from '../../pki/host-names.ts'
 
 /** Checks for an unmanaged etcd on the host, and the version of a running member. */
@@ -13,7 +13,7 @@ export const existingEtcdProblems = (member: Member): Problems =>
     unmanagedUnit,
     otherBinaries,
     kubernetesEtcd,
-    otherPatchVersion,
+    newerPatchVersion,
     awaitsUpgrade,
   ].map(check => check(member))
 
@@ -58,20 +58,14 @@ const kubernetesEtcd = (member: Member) =>
     })
   })
 
-const otherPatchVersion = ({ status, cluster }: Member) => {
+const newerPatchVersion = ({ status, cluster }: Member) => {
   const [running, wanted] = [status?.version, cluster.etcd.version]
-  if (!running || running === wanted || minor(running) !== minor(wanted)) return
+  if (!running || minor(running) !== minor(wanted)) return
   if (compareVersions(running, wanted) > 0)
     return warning(`it runs etcd ${running}, newer than ${wanted} in the inventory`, {
       because: '01-install and 04-cluster would downgrade it',
       next: `set etcd.version to ${running} in the inventory, or to a newer ${minor(running)}`,
     })
-  const { refuse, warn } = checkVersion(running)
-  if (!refuse && !warn) return
-  return warning(`it runs etcd ${running}, which has known bugs`, {
-    because: refuse ?? warn,
-    next: `01-install and 04-cluster upgrade it to etcd ${wanted}`,
-  })
 }
 
 /** Only a warning, so that all.ts can still renew certificates and start stopped members. */

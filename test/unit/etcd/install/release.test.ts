@@ -140,7 +140,7 @@ test('installing over an incomplete release completes it', async t => {
 
 const html = () => Buffer.from('<html>login</html>\n')
 const refusals: [what: string, damage: (archive: Buffer) => Buffer, error: RegExp, sha256?: string][] = [
-  ['with another sum', archive => archive, /has sha256 .*, expected abab.*not unpacked/, SUM],
+  ['with another sum', archive => archive, /has sha256 .*, expected abab.*not unpacked.*etcd\.sha256/s, SUM],
   ['that is a page of HTML', html, /not unpacked/, SUM],
   ['that is a page of HTML with a matching sum', html, /gzip|tar/],
   ['that is cut short', archive => archive.subarray(0, -40), /gzip|tar|unexpected/i],
