@@ -47,7 +47,7 @@ const wrongAddress = async (host: Host, key: 'address' | 'peerAddress', expected
   if (!found)
     return refused(`it does not have ${address}, its ${key}`, {
       because: `it has ${await describeAddresses(host)}, and can listen only on its own addresses`,
-      next: `correct ${key} of ${host.name} in the inventory. Put a NAT address into your ssh configuration (HostName)`,
+      next: `correct ${key} of ${host.name} in the inventory. Behind NAT, use a DNS name for the public address. If only ssh needs that address, put it into your ssh configuration (HostName)`,
     })
   if (!expectedInterface || found === expectedInterface) return
   return refused(`${address} is not on ${expectedInterface}`, {
