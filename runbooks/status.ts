@@ -40,7 +40,7 @@ export default runbook(
     if (cluster.members.every(refusesLogin))
       throw unreachable(`Cannot log in to any member of ${cluster.name}`, { state })
     if (status.health === 'down') throw unreachable(`No member of ${cluster.name} answers`, { state })
-    if (urgent) throw failed(`${cluster.name} is degraded: ${count(urgent, 'urgent problem')}`, { state })
+    if (urgent) throw failed(`${cluster.name} has ${count(urgent, 'urgent problem')}`, { state })
   },
 )
 

@@ -64,7 +64,7 @@ pid_of() { on "$1" systemctl show etcd -p MainPID --value; }
   [[ $(etcdctls etcd1 alarm list) == *NOSPACE* ]]
   setting 'config: { snapshot-count: 20000, quota-backend-bytes: 536870912 }'
   run -1 runbook 04-cluster --yes
-  [[ $output == *'the database is full'*'zx runbooks/14-maintenance.ts'* ]]
+  [[ $output == *'the NOSPACE alarm is still set'*'zx runbooks/14-maintenance.ts'* ]]
   each grep 'quota-backend-bytes: 536870912' /etc/etcd/etcd.yaml
   runbook 14-maintenance --yes
   etcdctls etcd1 del --prefix /filled/

@@ -18,7 +18,8 @@ export const smokeTest = async ({ cluster, options, verify }: Run): Promise<void
 
   await verify('Write, read and delete a test key', members.slice(0, 1), async member => {
     if (!options.dryRun && (await isFull(member.cluster)))
-      throw failed('Clients cannot write: the database is full', {
+      throw failed('Clients cannot write: the NOSPACE alarm is still set', {
+        because: 'etcd keeps this alarm until it is disarmed, also with a higher quota',
         state,
         next: runbookCommand('14-maintenance'),
       })

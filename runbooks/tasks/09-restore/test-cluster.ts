@@ -18,7 +18,7 @@ export async function testNewCluster(run: RestoreRun, members: Host[], marker: R
   const state = await inspect(cluster)
   if (!options.dryRun && fullDatabase(state) && (await isFull(state)))
     await run.report(
-      warning('Clients cannot write: the database is full', { next: runbookCommand('14-maintenance') }),
+      warning('Clients cannot write: the NOSPACE alarm is set', { next: runbookCommand('14-maintenance') }),
     )
   else {
     await change(

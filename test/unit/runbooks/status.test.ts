@@ -78,10 +78,7 @@ Healthy: 3 of 3 members serve. The cluster tolerates 1 failure.
 })
 
 test('status exits with 1 if the cluster is degraded, and with 3 if no member answers', async () => {
-  assert.match(
-    await output({ etcd3: DOWN }),
-    /\n\ndemo is degraded: 1 urgent problem\n2 of 3 .*\(exit 1\)\n$/,
-  )
+  assert.match(await output({ etcd3: DOWN }), /\n\ndemo has 1 urgent problem\n2 of 3 .*\(exit 1\)\n$/)
   assert.match(await output(onAllMembers(DOWN)), /No member of demo answers.*\(exit 3\)\n$/s)
 })
 
