@@ -7,6 +7,8 @@ export type SshTarget = {
   knownHostsFile?: string
   proxyJump?: string
   persist?: number
+  /** Seconds. */
+  connectTimeout?: number
 }
 
 /** Hosts with the same `machine` share one ssh session and one lock. */

@@ -5,6 +5,7 @@ import { linesAfter } from '../../../lib/util/text.ts'
 import { type Flags, quotaLimit } from '../config/etcd-yaml.ts'
 import { flagsIn } from '../config/styles.ts'
 import { dataDirectory, settingsFiles, walFilesDirectory } from '../inventory/paths.ts'
+import { probeTimeout } from '../inventory/probe-timeout.ts'
 import { type ListedMember, type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */
@@ -31,7 +32,7 @@ export type MemberStatus = {
 }
 
 /** A status with an invalid field counts as unreadable. `wrongAnswer` is the reason. */
-export type StatusReading = { status?: MemberStatus; wrongAnswer?: string }
+export type StatusReading = { status?: MemberStatus; wrongAnswer?: string; isFrozen?: boolean }
 
 /** Why a member's report of itself cannot be used. Its version and its ID reach the commands for other members. */
 export const wrongAnswerIn = (version: string, id: string): string | undefined => {
@@ -46,6 +47,9 @@ const checked = (status: MemberStatus): StatusReading => {
 
 const readMetrics = (host: Host) =>
   host.output(sh`member_status ${host.cluster.etcd.metricsPort} etcdctl member list -w json`)
+
+const askStatus = (host: Host, etcdctl: string[]) =>
+  host.output(sh`${etcdctl} endpoint status -w json && { ${etcdctl} member list -w json || :; }`)
 
 /** False if the metrics cannot be read. A missing status alone does not prove that the member has no leader. */
 export const reportsNoLeader = async (host: Host): Promise<boolean> =>
@@ -64,7 +68,9 @@ export const statusFromMetrics = async (host: Host): Promise<StatusReading> => {
   // Each `client-api-version` header of a client adds a line to the metrics, until etcd restarts.
   if (page === 'timeout') {
     const texts = await Promise.all(settingsFiles.map(async path => [path, await host.text(path)]))
-    return statusFromEtcdctl(host, ['etcdctl'], flagsIn(Object.fromEntries(texts)) ?? {})
+    const etcdctl = ['etcdctl', `--command-timeout=${2 * probeTimeout(host.cluster.etcd)}s`]
+    if (!(await askStatus(host, etcdctl))) return { isFrozen: true }
+    return statusFromEtcdctl(host, etcdctl, flagsIn(Object.fromEntries(texts)) ?? {})
   }
   const values = (key: string) => linesAfter(page, `${key} `)
   const number = (key: string) => Number(values(key)[0])
@@ -92,7 +98,7 @@ export const statusFromEtcdctl = async (
   etcdctl: string[],
   settings: Flags,
 ): Promise<StatusReading> => {
-  const output = await host.output(sh`${etcdctl} endpoint status -w json && ${etcdctl} member list -w json`)
+  const output = await askStatus(host, etcdctl)
   const own = readEndpointStatus(output)
   const list = readMemberList(output)
   if (!own || !list || own.leaderId === '0') return {}

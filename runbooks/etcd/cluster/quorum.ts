@@ -49,7 +49,7 @@ const lacksStream = (from: Member, to: Member): boolean =>
 
 /** One direction is enough for raft: a member pulls a stream from its peer, and can also post messages to it. */
 const cutLinksOf = async (state: ClusterState): Promise<CutLink[]> => {
-  const members = reachable(state.members)
+  const members = reachable(state.members).filter(({ isFrozen }) => !isFrozen)
   const blocked = await onAll(members, member => blockedPeers(member, members))
   const fails = (from: Member, to: Member) =>
     blocked[members.indexOf(from)]!.includes(to) || lacksStream(from, to)
@@ -75,7 +75,8 @@ const unreadPeers = async (state: ClusterState): Promise<Set<string>> => {
  */
 export const hasQuorum = async (state: ClusterState): Promise<boolean> => {
   const stalled = await hostsWhere(serving(state), isStalled)
-  if (!stalled.length) return (await hostsWhere(state.members, hasLeader)).length > 0
+  if (!stalled.length)
+    return serving(state).length > 0 || (await hostsWhere(state.members, hasLeader)).length > 0
   const mayCommit = serving(state).length - stalled.length + (await unreadPeers(state)).size
   return mayCommit >= quorum(countVoters(state))
 }

@@ -47,7 +47,7 @@ const isRestoring = async (state: ClusterState): Promise<boolean> => (await memb
 
 const diagnoseMember = async (host: Member) => {
   const { endpoint, ...facts } = await gather({
-    endpoint: queryEndpoint(host),
+    endpoint: host.isFrozen ? undefined : queryEndpoint(host),
     etcdctlFault: etcdctlFault(host),
     hasUnloadedCas: restartIfCaChanged(host).then(Boolean),
     // A member that keeps crashing also loads for a moment.
@@ -57,11 +57,11 @@ const diagnoseMember = async (host: Member) => {
     fileShortage: fileShortage(host),
     uncoveredSources: host.tlsPhase === 'tls' ? sourcesNotInCertificate(host) : [],
   })
-  const { status, scheme, error } = endpoint
-  const healthy = scheme ? endpoint.healthy : await readHealthPage(host)
+  const { status, scheme, error } = endpoint ?? {}
+  const healthy = scheme || host.isFrozen ? endpoint?.healthy : await readHealthPage(host)
   // The runbooks have no certificate for an unmanaged etcd, so its silence proves nothing.
   const isUnmanaged = !status && host.isActive && !host.hasManagedUnit
-  const wrongAnswer = host.wrongAnswer ?? endpoint.wrongAnswer
+  const wrongAnswer = host.wrongAnswer ?? endpoint?.wrongAnswer
   const role = isUnmanaged || wrongAnswer ? 'unknown' : roleOf(status, healthy, error)
   const isVoting = role === 'leader' || role === 'follower'
   return {

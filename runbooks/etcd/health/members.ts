@@ -45,7 +45,7 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
     ...unreachable.filter(({ host }) => leftOut.includes(host!)),
     ...(lostAddresses ? [fail('lost-addresses', lostAddresses.message, lostAddresses.details.next)] : []),
     ...onEach(members, member => uncoveredSource(member, diagnosis)),
-    ...onEach(mostIsolatedFirst, member => cutLinks(member, diagnosis)),
+    ...onEach(mostIsolatedFirst, member => cutLinks(member, mostIsolatedFirst, diagnosis)),
     ...onEach(causesFirst, member => withLastResort(member, diagnosis, memberHealth(member, diagnosis))),
   ]
 }
@@ -147,10 +147,19 @@ function* uncoveredSource(member: MemberDiagnosis, { state, quorum }: Diagnosis)
   )
 }
 
-function* cutLinks({ name }: MemberDiagnosis, { state, quorum, members }: Diagnosis): Findings {
+/** Reports each link once, at the end that comes first in `members`. */
+function* cutLinks(
+  member: MemberDiagnosis,
+  members: MemberDiagnosis[],
+  { state, quorum }: Diagnosis,
+): Findings {
+  const { name } = member
+  const reported = members.slice(0, members.indexOf(member)).map(one => one.name)
   // Two members with new addresses cannot find each other until they have moved.
   const moving = members.flatMap(one => (one.newAddress || hasNewPeerAddress(one.host) ? one.name : []))
-  const peers = cutOffFrom(name, quorum).filter(peer => !moving.includes(name) || !moving.includes(peer))
+  const peers = cutOffFrom(name, quorum).filter(
+    peer => !reported.includes(peer) && !(moving.includes(name) && moving.includes(peer)),
+  )
   if (!peers.length) return
   yield fail('peer-disconnected', `${name} is not connected to ${listed(peers)}`, [
     `check the network and firewalls for port ${state.etcd.peerPort}, proxy variables and peer certificates. Then run:`,
@@ -308,13 +317,15 @@ const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?:
     )
   }
   // 04-cluster does not restart an active unit whose settings are unchanged.
-  const restart = [
+  const restart = onHost(host, 'systemctl restart etcd')
+  if (host.isFrozen)
+    return down('etcd runs, but hangs', ['check its disk and memory, then restart it:', restart])
+  const why = ActiveState === 'active' && error?.split('\n').at(-1)
+  return down(why || `etcd.service is ${ActiveState}, but its client port does not respond`, [
     showLog(host, 'etcd'),
     'If etcd hangs, restart it:',
-    onHost(host, 'systemctl restart etcd'),
-  ]
-  const why = ActiveState === 'active' && error?.split('\n').at(-1)
-  return down(why || `etcd.service is ${ActiveState}, but its client port does not respond`, restart)
+    restart,
+  ])
 }
 
 const whyUnknown = ({ host, name, etcdctlFault: fault }: MemberDiagnosis, recovery?: Advice): Finding => {

@@ -39,10 +39,13 @@ export const configuredServers = async (host: Host): Promise<Map<string, string>
   return new Map([...lines].map(([, name = '', address = '']) => [name, address]))
 }
 
-/** Each member's state by name: `UP`, `DOWN`, `DRAIN`, or `INI` before its first check. Empty without an answer. */
-export const backends = async (host: Host): Promise<Map<string, string>> => {
-  const { haproxy, etcd, members } = host.cluster
-  const servers = members.map(({ name, address }) => `${name}/${address}`)
+/**
+ * Each member's state by name: `UP`, `DOWN`, `DRAIN`, or `INI` before its first check. Empty without an answer.
+ * It waits a moment for the `awaited` members, which may have just started.
+ */
+export const backends = async (host: Host, awaited = host.cluster.members): Promise<Map<string, string>> => {
+  const { haproxy, etcd } = host.cluster
+  const servers = awaited.map(({ name, address }) => `${name}/${address}`)
   const lines = await host.output(
     sh`haproxy_backends ${haproxy.statsPort} ${haproxySocket} ${etcd.clientPort} ${servers}`,
   )

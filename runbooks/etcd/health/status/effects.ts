@@ -1,9 +1,10 @@
 import { sharingAnId } from '../../cluster/copied-data.ts'
+import { cutOffFrom } from '../../cluster/quorum.ts'
 import { fail } from '../finding.ts'
 import type { ClusterReading } from './read.ts'
 import type { Finding } from './table.ts'
 
-// A member with copied or different data seems to have many faults. The advice for those would not help, or would lose data.
+// A member that is cut off, or has copied or different data, seems to have many faults. The advice for those would not help, or would lose data.
 
 const SYMPTOMS = ['member-down', 'member-unasked', 'no-leader', 'stalled', 'unhealthy', 'peer-disconnected']
 
@@ -16,6 +17,21 @@ const BLOCKERS = [
 
 const isAbout = ({ host }: Finding, members: { name: string }[]): boolean =>
   members.some(({ name }) => name === (host ?? name))
+
+/** Leaves one finding for a member that is down or cut off. The finding for a cut link gets the advice for its closed ports. */
+export const withoutEffectsOfFailure = (findings: Finding[], { quorum }: ClusterReading): Finding[] =>
+  findings.flatMap(finding => {
+    const { host, kind } = finding
+    const find = (other: string) => findings.find(one => one.host === host && one.kind === other)
+    const [cut, ports] = [find('peer-disconnected'), find('port-closed')]
+    if (cut && finding === ports) return []
+    if (ports && finding === cut) return { ...cut, next: [`${ports.message}:`, ports.next] }
+    const isCutOff = cut && quorum.healthy.every(({ name }) => cutOffFrom(host!, quorum).includes(name))
+    const isOut = quorum.healthy.length > 0 && (isCutOff || find('member-down'))
+    return isOut && ['no-leader', 'stalled', 'unhealthy', 'raft-lag', 'backup-failed'].includes(kind)
+      ? []
+      : finding
+  })
 
 /** Leaves out the symptoms of hosts that have the same member ID. */
 export const withoutEffectsOfCopy = (findings: Finding[], { state }: ClusterReading): Finding[] => {

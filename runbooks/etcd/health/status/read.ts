@@ -110,7 +110,7 @@ const backupsAheadOf = async (state: ClusterState) => {
   return own.filter((_, at) => isAhead[at])
 }
 
-const readLoadBalancer = (host: Host, now: Date) =>
+const readLoadBalancer = (host: Host, { members }: ClusterState, now: Date) =>
   gather({
     host,
     name: host.name,
@@ -118,7 +118,10 @@ const readLoadBalancer = (host: Host, now: Date) =>
     files: readProtectedFiles(host),
     isConfigured: hasHaproxy(host),
     runsHaproxy: runsHaproxy(host),
-    backends: backends(host),
+    backends: backends(
+      host,
+      members.filter(({ isFrozen }) => !isFrozen),
+    ),
     servers: configuredServers(host),
     keepalived: host.unit('keepalived.service'),
     virtualIp: configuredVirtualIp(host),
@@ -131,7 +134,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
   const { diagnosis, upkeep, ...facts } = await gather({
     diagnosis: diagnose(state),
     upkeep: onAll(reachable(state.members), host => readUpkeep(host, now)),
-    loadBalancers: onAll(reachable(state.loadBalancers), host => readLoadBalancer(host, now)),
+    loadBalancers: onAll(reachable(state.loadBalancers), host => readLoadBalancer(host, state, now)),
     backupsAhead: backupsAheadOf(state),
     unlistedBackups: unlistedBackupFindings(state),
     machines: machineFindings(state),

@@ -15,7 +15,7 @@ import {
   versions,
   wrongInventory,
 } from './drift.ts'
-import { withDataChoice, withoutEffectsOfCopy } from './effects.ts'
+import { withDataChoice, withoutEffectsOfCopy, withoutEffectsOfFailure } from './effects.ts'
 import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
 import { backendDown, loadBalancerHealth, otherServers, virtualIpHolders } from './load-balancers.ts'
 import type { ClusterReading } from './read.ts'
@@ -106,11 +106,12 @@ const findingsIn = (cluster: Reading): Finding[] => {
   ]
     .filter(finding => isVerified(finding, cluster))
     .map(finding => (keepsAdvice(finding) ? finding : postponed(finding)))
-  const urgent = all.filter(({ level }) => level === 'fail')
+  const causes = withoutEffectsOfFailure(all, cluster)
+  const urgent = causes.filter(({ level }) => level === 'fail')
   return [
     ...withDataChoice(withoutEffectsOfCopy(urgent, cluster), cluster),
     // A restore by hand leaves etcd's default peer address. The advice for that would choose a side.
-    ...all.filter(
+    ...causes.filter(
       ({ level, kind }) => level === 'warn' && !(kind === 'new-address' && cluster.differentData),
     ),
   ]

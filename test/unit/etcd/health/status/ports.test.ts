@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { allProblems } from '../../../../../lib/errors/problem.ts'
 import { inspect } from '../../../../../runbooks/etcd/cluster/state.ts'
 import { networkProblems } from '../../../../../runbooks/etcd/health/preflight/network.ts'
+import { readStatus } from '../../../../../runbooks/etcd/health/status/status.ts'
 import { haproxyConfig } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { member } from '../../../simulation/cluster-spec.ts'
@@ -79,4 +80,56 @@ test('in preflight, a serving member probes only the new hosts, and firewalld ge
     'firewall-cmd --add-protocol=vrrp',
     'firewall-cmd --permanent --add-protocol=vrrp',
   ])
+})
+
+const drops = (...ends: number[]) =>
+  gets(ends.map(end => `10.0.0.${end}/2379 filtered\n10.0.0.${end}/2380 filtered`).join('\n'))
+const FAILED_BACKUP = { units: { 'etcd-backup.service': { LoadState: 'loaded', Result: 'exit-code' } } }
+const aboutHosts = async (hosts: Hosts) => (await statusWith(hosts)).findings.filter(({ host }) => host)
+
+test('a member that is cut off is one finding, which leads to its own firewall', async () => {
+  const etcd3 = { ...drops(11, 12, 21), status: { leaderId: '0' }, ...FAILED_BACKUP }
+  const findings = await aboutHosts({ etcd1: drops(13), etcd2: drops(13), etcd3 })
+  assert.deepEqual(
+    findings.map(({ message }) => message),
+    ['etcd3 is not connected to etcd1 and etcd2'],
+  )
+  assert.match(adviceText(findings[0]!.next), /port 2379 and 2380.*10\.0\.0\.13 nft list ruleset$/s)
+})
+
+test('one cut link is one finding', async () => {
+  const findings = await aboutHosts({ etcd2: drops(13), etcd3: drops(12) })
+  assert.deepEqual(
+    findings.map(({ message }) => message),
+    ['etcd2 is not connected to etcd3'],
+  )
+})
+
+test('if every member closes its ports, each firewall is named', async () => {
+  const findings = await aboutHosts(onAllMembers(drops(11, 12, 13)))
+  assert.deepEqual(adviceText(findings.map(({ next }) => next)).match(/\d+(?= nft)/g), ['11', '12', '13'])
+})
+
+test('a frozen member is one finding, and gets only two requests', async () => {
+  const etcd3 = {
+    error: 'context deadline exceeded',
+    outputs: { member_status: 'timeout' },
+    ...FAILED_BACKUP,
+  }
+  const requests: string[] = []
+  const cluster = await fakeCluster(demo, host => query => {
+    const asksEtcd =
+      host.name === 'etcd3'
+        ? /^output (.*etcdctl |query_endpoint|probe_commit|health_pages|metrics)/
+        : /^output (probe_ports|haproxy_backends).*10\.0\.0\.13/
+    if (asksEtcd.test(query)) requests.push(query.split(' ')[1]!)
+    const answer = answerer(host, { etcd3 }[host.name])
+    return answer instanceof Function && answer(query)
+  })
+  const findings = (await readStatus(cluster)).findings.filter(({ host }) => host)
+  assert.deepEqual(requests, ['member_status', 'etcdctl'])
+  assert.deepEqual(
+    findings.map(({ message }) => message),
+    ['etcd3 does not answer: etcd runs, but hangs'],
+  )
 })
