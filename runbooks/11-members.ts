@@ -41,7 +41,6 @@ import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { removeEntry } from './etcd/service/remove-entry.ts'
 import { stopMember } from './etcd/service/replace-data.ts'
 import { etcdService, transferLeadership } from './etcd/service/restart.ts'
-import { confirmRevocation } from './etcd/service/revoke.ts'
 import { confirmSetAside } from './etcd/service/set-aside.ts'
 import {
   hostsBeforeJoins,
@@ -156,8 +155,7 @@ export default runbook(
       await confirmSetAside(run, returning, {
         question: `${whoLeft(returning)}, so your inventory may be old. This adds ${names(returning)} again.`,
       })
-    const joining = await confirmJoins(run)
-    await confirmRevocation(run, retired)
+    const joining = await confirmJoins(run, [], retired)
 
     // Prepare the new machines. With new certificates, the old data of a former member would look current.
     const withOldData = (await inspectMembers(returning)).filter(member => member.hasData && !member.leftAt)

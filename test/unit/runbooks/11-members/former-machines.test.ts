@@ -69,6 +69,17 @@ test('every certificate that a lost machine ever had is revoked when it is repla
   assert.equal(await w.join(), 0)
 })
 
+test('one question covers the replacement of a machine and the revocation', async () => {
+  const { w, issue } = await site(temporaryFolder())
+  w.wipe('etcd2')
+  w.furnish(w.cluster.members[1]!, false)
+  await issue('etcd2')
+  w.asked.length = 0
+  await w.join()
+  assert.equal(w.asked.length, 1)
+  assert.match(w.asked[0]!, /certificates of the old etcd2 are revoked.*Add etcd2 now/)
+})
+
 test('the question about the revocation comes before the first change', async () => {
   const { w } = await site(temporaryFolder())
   w.log.length = 0
