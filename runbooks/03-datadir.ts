@@ -12,11 +12,12 @@
 import { firstFailure, runbookCommand, warning } from '../lib/errors/problem.ts'
 import { directory } from '../lib/resources/directories.ts'
 import { file } from '../lib/resources/files.ts'
-import type { Host } from '../lib/steps/host.ts'
+import { type Host, hostsWhere } from '../lib/steps/host.ts'
+import { sh } from '../lib/steps/script.ts'
 import { etcdUser } from './02-unit.ts'
 import { dataParentDirectory, dataParents, giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { dataWithoutSettings } from './etcd/cluster/other-etcd.ts'
-import { type ClusterState, inspect, membersOf } from './etcd/cluster/state.ts'
+import { type ClusterState, inspect, inspectMember, membersOf } from './etcd/cluster/state.ts'
 import { template } from './etcd/config/template.ts'
 import { lostData } from './etcd/health/recovery.ts'
 import * as paths from './etcd/inventory/paths.ts'
@@ -53,6 +54,9 @@ export default runbook(
     // 2. Create the directories. A package or an earlier installation may have given /var/lib/etcd to the user etcd.
     await giveDataParentsToRoot(run, members)
     await ensure('Create the etcd system user', members, () => [etcdUser])
+    await ensure('Give the old data to the etcd user', await hostsWhere(members, ownedData), () => [
+      ownedData,
+    ])
     await ensure('Create the data directory', members, member => dataDirectories(member))
     await ensure("Hide the tmpfiles rule of etcd's package", members, () => [noTmpfilesRule])
   },
@@ -61,8 +65,24 @@ export default runbook(
 /** The directories for the data and the write-ahead log. Only the etcd user can read them. */
 export function dataDirectories(host: Host, parents = dataParents(host)) {
   const ownOnly = { owner: 'etcd', group: 'etcd', mode: '0700' }
-  const own = [paths.dataDirectory(host.cluster, host), paths.walDirectory(host.cluster, host)]
-  return [...parents.map(dataParentDirectory), ...own.flatMap(path => (path ? directory(path, ownOnly) : []))]
+  return [...parents.map(dataParentDirectory), ...ownPaths(host).map(path => directory(path, ownOnly))]
+}
+
+const ownPaths = (host: Host) =>
+  [paths.dataDirectory(host.cluster, host), paths.walDirectory(host.cluster, host) ?? []].flat()
+
+/** On a rebuilt machine, etcd can have other IDs. chown follows no link, and changes each directory after its files. */
+async function ownedData(host: Host) {
+  const { hasData, hasWal, isActive } = await inspectMember(host)
+  const found = await Promise.all(ownPaths(host).map(host.file))
+  if (
+    !hasData ||
+    !hasWal ||
+    isActive ||
+    found.every(one => !one || (one.owner === 'etcd' && one.group === 'etcd'))
+  )
+    return
+  return { resource: 'data', how: 'owner etcd:etcd', script: sh`chown -hR etcd:etcd ${ownPaths(host)}` }
 }
 
 /** The package can arrive later, so every member gets this file. The operator's own file also hides the rule, and stays. */

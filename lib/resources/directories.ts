@@ -58,7 +58,9 @@ export const wouldExposeFiles = async (
   found: Attributes,
   isManaged?: (path: string) => boolean,
 ): Promise<Problem | undefined> => {
-  const group = admits(found, found.group) && /^\w[\w.-]*$/.test(found.group) ? found.group : 'root'
+  // stat prints UNKNOWN for an ID without a name.
+  const group =
+    admits(found, found.group) && /^(?!UNKNOWN$)\w[\w.-]*$/.test(found.group) ? found.group : 'root'
   const listed = await host.output(sh`unprotected_files ${path} ${group} || read_failed find`)
   const files = linesOf(listed).filter(file => !isManaged?.(file))
   if (!files.length) return

@@ -90,6 +90,26 @@ stays_empty() {
   all_serve
 }
 
+@test 'rebuilt machines with their old data disks and other user IDs come back with all keys' {
+  id=$(cluster_id)
+  for pair in etcd1:777 etcd2:1 etcd3:33; do
+    on "${pair%:*}" sh -ec "
+      systemctl disable --now etcd
+      systemctl stop 'etcd-backup*'
+      rm -rf /etc/etcd /opt/etcd /etc/systemd/system/etcd* /var/backups/etcd
+      systemctl daemon-reload
+      chown -R --from=etcd ${pair#*:} /var/lib/etcd
+      chown -R --from=:etcd :${pair#*:} /var/lib/etcd
+      userdel etcd"
+  done
+  run -3 runbook status
+  [[ $output == *'etcd1 does not answer'*'all.ts'* && $output != *'04-cluster.ts'* ]]
+  runbook all --yes
+  kept etcd1
+  [ "$(cluster_id)" = "$id" ]
+  unchanged all
+}
+
 @test '--new-cluster needs the cluster name, and the new cluster has its own ID' {
   lose_disk etcd1 etcd2 etcd3
   run -2 runbook all --yes --new-cluster

@@ -1,5 +1,8 @@
+import { peerUrl } from '../config/etcd-yaml.ts'
 import { backupScript, configFile, environmentFile, pair, unitFile } from '../inventory/paths.ts'
-import type { Member } from './state.ts'
+import { localTrace } from './bootstrap-record.ts'
+import { storedEntry } from './member-status.ts'
+import { type Member, tlsPhaseFor } from './state.ts'
 
 /** The file with the settings of a member that has run, if it was deleted. 04-cluster writes it again. */
 export const lostSettingsFile = async (member: Member): Promise<string | undefined> => {
@@ -10,6 +13,15 @@ export const lostSettingsFile = async (member: Member): Promise<string | undefin
   return [configFile, environmentFile].find(
     path => settingsTexts[path] === undefined && settingsTexts[unitFile]!.includes(path),
   )
+}
+
+/** The machine has a new system and its old data disk: the cluster has existed, and the data has no other peer URL. */
+export const isRebuilt = async (member: Member): Promise<boolean> => {
+  const { cluster, id, hasData, isActive, settings } = member
+  if (!id || !hasData || isActive || settings?.name || !localTrace(cluster)) return false
+  // The search can time out in a large database, and then finds no URL.
+  const { peerUrls } = await storedEntry(member, id)
+  return peerUrls.every(url => url === peerUrl(cluster, member, tlsPhaseFor(member)))
 }
 
 /** The managed certificates that the member's settings name. */

@@ -1,6 +1,7 @@
 import { dirname } from 'node:path'
 import { type Advice, runbookCommand } from '../../../lib/errors/advice.ts'
 import { type Details, firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { interfaceWith } from '../../../lib/resources/network.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { asName, asWord, isPath, validUrls } from '../../../lib/steps/answers.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
@@ -11,7 +12,7 @@ import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile, walDirectory, walFilesDirectory } from '../inventory/paths.ts'
 import { MOVE_DATA } from './disk-space.ts'
 import { countClusters } from './identity.ts'
-import { lostSettingsFile } from './lost-settings.ts'
+import { isRebuilt, lostSettingsFile } from './lost-settings.ts'
 import { hostIn } from './member-list.ts'
 import { keysBack, renameByHand } from './renamed-data.ts'
 import { hasManagedSettings, type Member, quorum, runsWithoutData, serving } from './state.ts'
@@ -143,6 +144,21 @@ const migrationAdvice = async (members: Member[], { clientUrls, etcdctl, tls }: 
 const refusedOn = (hosts: Host[], brief: string, details: Details) =>
   refused(`${names(hosts)}: ${brief}`, { brief, ...details })
 
+/** The machine has the settings of a member that has its data on another machine. A wrong address would look similar. */
+const clonedMachine = async (member: Member): Promise<Problem | undefined> => {
+  const urlOf = ({ settings }: Member) => settings?.['initial-advertise-peer-urls']
+  const original = member.cluster.members.find(other => other.hasData && other.name === member.settings?.name)
+  if (!original || urlOf(original) !== urlOf(member) || (await interfaceWith(member, original.peerAddress)))
+    return
+  const paths = () => [dataDirectory(member.cluster, original)]
+  return refusedOn([member], `the machine is a clone of ${original.name}`, {
+    next: [
+      renameByHand([member], { suffix: 'clone', stop: `systemctl disable --now ${UNIT}`, paths }),
+      runbookCommand('11-members', '--replace', member.name),
+    ],
+  })
+}
+
 /** An empty member's host has etcd data in another directory. --adopt does not override this check. */
 export const otherEtcdData = async (members: Member[]): Promise<Problem | undefined> => {
   const affected = await hostsWhere(reachable(members), otherEtcdOn)
@@ -151,6 +167,8 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
   const { directories, version } = other
   const { name, address, settings } = affected[0]!
   const configured = settings?.['data-dir']
+  const clone = directories.includes(configured ?? '') && (await clonedMachine(affected[0]!))
+  if (clone) return clone
   if (configured && directories.includes(configured))
     return refusedOn(affected, 'the inventory names another data directory', {
       because: `the data is in ${configured}, and etcd would start without it`,
@@ -248,14 +266,17 @@ export const dataWithoutSettings = async (member: Member): Promise<Problem | und
       state: 'it was neither changed nor started',
       next: ['undo the change of etcd.dataBase. If you have moved the data, move it back.', MOVE_DATA],
     })
+  const ifInUse = await adviceIfInUse([member])
+  if (!ifInUse && (await isRebuilt(member))) return
   return refused(`${directory} on ${name} holds the data of an etcd that these runbooks did not set up`, {
     host: `${name} (${member.address})`,
     because: settings
       ? `the settings have name ${settings.name}, data-dir ${settings['data-dir']}`
       : 'the host has no settings for this data',
     state: 'it was neither changed nor started',
-    next: (await adviceIfInUse([member])) || [
-      'if you need the data, start its etcd and run etcdctl snapshot save. Otherwise rename it.',
+    next: ifInUse || [
+      'if the machine was rebuilt, see “Rebuilt machines” in docs/restore.md.',
+      'If you need the data of another cluster, start its etcd and run etcdctl snapshot save. Otherwise rename it.',
       renameByHand([member], { suffix: 'old', stop: member.isActive && `systemctl stop ${UNIT}` }),
     ],
   })

@@ -1,16 +1,12 @@
-import { existsSync, readdirSync } from 'node:fs'
-import { join } from 'node:path'
 import { type Advice, listOption, type RunbookCommand, runbookCommand } from '../../../lib/errors/advice.ts'
-import { failed, type Problem, refused } from '../../../lib/errors/problem.ts'
-import { replaceFile } from '../../../lib/resources/local-files.ts'
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
-import { makeUntracked } from '../../../lib/util/untracked.ts'
 import { chooseRival, localBackups, pickLatest, rivalBackups } from '../backup/catalog.ts'
 import { copiesElsewhere } from '../backup/restic/copies.ts'
+import { localTrace } from '../cluster/bootstrap-record.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { distinctVoters } from '../cluster/identity.ts'
 import { listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
@@ -18,7 +14,6 @@ import { unmountedBackups, unmountedData } from '../cluster/mounts.ts'
 import { hasQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
-import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
 import { dataFault, failsToStart, ifQuorumLacksData, survivorsOf } from './data.ts'
@@ -26,32 +21,6 @@ import { lacksVotes } from './election.ts'
 import { refusesLogin } from './finding.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
-
-/** A marker file next to the fetched backups, and next to the CAs, which operators share. It survives the loss of all hosts. */
-const RECORD = 'bootstrapped'
-
-/** Records on this machine that the cluster exists. @throws Problem exit 1 */
-export const recordBootstrap = ({ name, backup, pki }: ClusterSpec): void => {
-  const text = `The cluster ${name} was bootstrapped. This file stops an empty cluster from replacing it.\n`
-  try {
-    makeUntracked(backup.fetchTo)
-    replaceFile(join(backup.fetchTo, RECORD), text, 0o600)
-    if (existsSync(pki.directory)) replaceFile(join(pki.directory, RECORD), text, 0o600)
-  } catch (error) {
-    throw failed(`Cannot record on this machine that the cluster ${name} exists`, {
-      because: (error as Error).message,
-      state: 'all members are running',
-      next: 'fix the cause, then run the same command again',
-    })
-  }
-}
-
-const localTrace = ({ name, backup, pki }: ClusterSpec): string | undefined => {
-  const files = attempt(() => readdirSync(backup.fetchTo)) ?? []
-  const file = files.find(file => file === RECORD || (file.startsWith(`${name}-`) && file.endsWith('.db')))
-  const path = file ? join(backup.fetchTo, file) : join(pki.directory, RECORD)
-  return existsSync(path) ? `this machine has ${path}` : undefined
-}
 
 const hasBackups = (host: Host) => host.output(sh`ls -d ${backupDirectory(host.cluster)}/*.db 2>/dev/null`)
 const hasRenamedData = (host: Host) =>
