@@ -21,7 +21,6 @@ import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { MARK_RESTORED_ACCESS } from './etcd/clients/restored.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
-import { missingAuth } from './etcd/clients/users.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
 import { unmountedBackups } from './etcd/cluster/mounts.ts'
 import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
@@ -49,6 +48,7 @@ import { SKIPPED_GUARDS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
+import { showNextSteps } from './tasks/09-restore/next-steps.ts'
 import {
   COMBINATIONS,
   neededHosts,
@@ -56,8 +56,8 @@ import {
   restoresKeys,
   usesScratchEtcd,
 } from './tasks/09-restore/options.ts'
-import { patroniUse, restartPatroni } from './tasks/09-restore/patroni.ts'
-import { listBackups, showOldData } from './tasks/09-restore/preview.ts'
+import { patroniUse } from './tasks/09-restore/patroni.ts'
+import { listBackups } from './tasks/09-restore/preview.ts'
 import { membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
 import { createDirectories, writeMissingSettings } from './tasks/09-restore/settings.ts'
@@ -70,8 +70,6 @@ import {
   suspectCopy,
 } from './tasks/09-restore/staging.ts'
 import { testNewCluster } from './tasks/09-restore/test-cluster.ts'
-
-const NEXT = [runbookCommand('status'), runbookCommand('08-backup', '--now')]
 
 export default runbook(
   import.meta,
@@ -115,7 +113,7 @@ export default runbook(
     extraCommonOptions: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: checkLocalFiles,
     requiredHosts: neededHosts,
-    next: options => !usesScratchEtcd(options) && NEXT,
+    next: options => !usesScratchEtcd(options) && runbookCommand('status'),
   },
   async run => {
     const { cluster, options } = run
@@ -219,7 +217,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   const notStarted = await notYet('started', members, marker.newCluster)
   const unfinished = await notYet('finished', members, marker.newCluster)
   const withLowerQuota = (await inspectMembers(notStarted)).filter(hasLowerQuota)
-  const earlierUse = await patroniUse(run.cluster)
+  const hadPatroni = (await patroniUse(run.cluster)) === 'yes'
   const aside = await setAside(run, withOldData, { timestamp: marker.timestamp, kept: 'the snapshot' })
 
   // 3. Stop all members.
@@ -227,14 +225,13 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
 
   // 4. Exchange the directories.
   await exchangeData(run, withOldData, marker, aside)
-  await showOldData(run, unfinished, marker)
   await run.ensure('Raise the quota', withLowerQuota, raisedQuota)
 
   // 5. Start the new cluster, and test it.
   await startNewCluster(run, notStarted, marker)
   await testNewCluster(run, members, marker)
   await enableMembers(run, unfinished)
-  if (!run.options.dryRun) await run.report(restartPatroni(members[0]!, earlierUse), missingAuth(run.cluster))
+  if (!run.options.dryRun) await showNextSteps(run, members, hadPatroni)
 }
 
 async function stopOldCluster(
@@ -303,9 +300,8 @@ async function startNewCluster(
   })
 }
 
-async function enableMembers({ cluster, change, suggest }: RestoreRun, members: Host[]) {
+async function enableMembers({ cluster, change }: RestoreRun, members: Host[]) {
   const hasOldAccess = await mustApplyAccess(cluster)
-  if (hasOldAccess) suggest([runbookCommand('13-client-access'), NEXT])
   const enable = (member: Host) => member.change`
     ${hasOldAccess ? MARK_RESTORED_ACCESS : []}
     remove_staging ${staging(member)}

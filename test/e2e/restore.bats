@@ -120,7 +120,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   each systemctl start etcd-backup
   run -0 restore --snapshot latest
   [[ $output == *"the snapshot is ${latest##*/}, saved "*', revision '*', hash '* ]]
-  [[ $output == *'OLD DATA'*'etcd1.etcd.before-'*'etcd3.etcd.before-'* ]]
+  [[ $output == *'The old data is kept in'*'etcd1.etcd.before-'*'etcd3.etcd.before-'* ]]
   as_then
   # No member waited for peers that were also stopping or starting.
   each sh -c '! journalctl -qu etcd -o cat | grep -E "leader transfer took too long|failed hash kv request.*deadline exceeded"'

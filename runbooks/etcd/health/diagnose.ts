@@ -6,7 +6,6 @@ import { queryEndpoint } from '../cluster/endpoint.ts'
 import type { EndpointStatus } from '../cluster/etcdctl-json.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { lostPeerAddresses, newAddress } from '../cluster/identity.ts'
-import { lastRestore, leftOutBy, markerOf } from '../cluster/marker.ts'
 import { clientUrl, listEntry } from '../cluster/member-list.ts'
 import { hasQuorum, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, serving, startupTask } from '../cluster/state.ts'
@@ -17,6 +16,7 @@ import { sourcesNotInCertificate } from '../pki/host-names.ts'
 import { restartIfCaChanged } from '../pki/trusted-cas.ts'
 import { mustBeReplaced, survivorsOf } from './data.ts'
 import { etcdctlFault, explainEtcdctl } from './etcdctl-faults.ts'
+import { ifLeftOut } from './left-out.ts'
 import { fileShortage } from './open-files.ts'
 import { lostData, nothingToJoin, removedCluster, restoreAsLastResort } from './recovery.ts'
 
@@ -98,13 +98,6 @@ const servesWithoutSsh = async (member: Member): Promise<boolean> => {
   return (await peer?.output(request)) === 'serves'
 }
 
-/** The unreachable members that the last restore has left out, unless the member list has them again. */
-const leftOutOfRestore = async ({ members }: ClusterState): Promise<Member[]> => {
-  const markers = await onAll(reachable(members), member => markerOf(member) ?? lastRestore(member))
-  const names = markers.flatMap(leftOutBy)
-  return members.filter(member => member.unreachable && names.includes(member.name) && !listEntry(member))
-}
-
 /** The one diagnosis for status, restarts, backups and restores. `members` has only the reachable members. */
 export const diagnose = async (state: ClusterState) =>
   gather({
@@ -115,7 +108,7 @@ export const diagnose = async (state: ClusterState) =>
     /** The whole cluster has left these machines on purpose. */
     removed: firstFailure(!serving(state).length && formerMembers(state), removedCluster(state)),
     lostAddresses: lostPeerAddresses(state),
-    leftOut: leftOutOfRestore(state),
+    leftOut: hostsWhere(state.members, ifLeftOut),
     survivors: survivorsOf(state),
     servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),
     /** The commands to run if lost disks have cost the cluster its quorum. */

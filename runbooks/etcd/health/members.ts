@@ -2,16 +2,18 @@ import { type Advice, adviceLines, listOption, runbookCommand, warning } from '.
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
-import { leftOutBy, markerOf, mustStayOff } from '../cluster/marker.ts'
+import { leftOutBy, markerOf } from '../cluster/marker.ts'
 import { hasNewPeerAddress, listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { adoptionAdvice } from '../cluster/other-etcd.ts'
 import { canBeReplaced, cutOffFrom, readQuorum } from '../cluster/quorum.ts'
 import { hasManagedSettings, inspect, type Member, runsWithoutData } from '../cluster/state.ts'
 import { hasUnfinishedRestore, isJoining, unfinishedRunbook } from '../cluster/unfinished-operation.ts'
+import { hostsOf } from '../inventory/cluster.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { type Diagnosis, diagnose, type MemberDiagnosis } from './diagnose.ts'
 import { type Findings, fail, onEach, refusesLogin, unreachableHost, warn } from './finding.ts'
 import { lastResort } from './last-resort.ts'
+import { mustStayOff } from './left-out.ts'
 import { isKnownMember } from './other-members.ts'
 import { isAllEmpty } from './recovery.ts'
 import type { Finding } from './status/table.ts'
@@ -83,14 +85,9 @@ function* unreachableMember(member: Member, diagnosis: Diagnosis): Findings {
   if (refusesLogin(member)) return yield finding
   const away = state.members.filter(({ unreachable }) => unreachable)
   if (diagnosis.leftOut.includes(member)) {
-    // Only the member list shows whether it has joined since then.
-    const doubt = state.lists.length ? '' : 'Unless 11-members has added it again, '
     const message = `${member.name} can't be reached over ssh, and the last restore left it out`
-    return yield {
-      ...finding,
-      message,
-      next: [doubt + mustStayOff([member.name]), ifGone(member, away, diagnosis)],
-    }
+    const next = [mustStayOff([member.name], !state.lists.length), ifGone(member, away, diagnosis)]
+    return yield { ...finding, message, next }
   }
   // A machine that has left cannot show its marker file while it is off.
   const mayHaveLeft = !away.every(isKnownMember)
@@ -307,6 +304,12 @@ const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?:
   const { ActiveState = 'inactive', Result, NRestarts } = host.service
   if (ActiveState === 'inactive' && !recovery && isAllEmpty(host.cluster))
     return down('the cluster is not set up', runbookCommand('all'))
+  if (
+    host.hasData &&
+    host.service.LoadState === 'not-found' &&
+    !hostsOf(host.cluster).some(one => one.unreachable)
+  )
+    return down('it has data, but no etcd.service', runbookCommand('all'))
   if (ActiveState === 'inactive') return down('etcd.service is not running', runbookCommand('04-cluster'))
   if (ActiveState === 'failed')
     return down(`etcd.service failed (${Result})${loggedError ? `. Its last error: ${loggedError}` : ''}`)

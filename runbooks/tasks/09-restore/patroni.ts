@@ -1,4 +1,4 @@
-import { type Advice, type Problem, warning } from '../../../lib/errors/problem.ts'
+import { type Advice, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { command, commandLine } from '../../../lib/util/quote.ts'
@@ -74,7 +74,7 @@ export async function confirmRestore(run: RestoreRun, question: string) {
   if (!message) return ask(question)
   // --confirm-cluster and --dry-run do not show the question.
   const next = [
-    'Otherwise a lagging replica can become the primary and lose rows. Note the node with the PostgreSQL primary. On each other node:',
+    'Otherwise a lagging replica can become the primary and lose rows. With failsafe_mode, this stop ends all writes, so first pass a --dry-run of the restore. Note the node with the PostgreSQL primary. On each other node:',
     command('systemctl stop patroni'),
   ]
   await report(warning(message, { next }))
@@ -105,27 +105,21 @@ async function deleteElectionKeys(member: Host): Promise<Advice> {
 }
 
 /**
- * The steps after a restore, as a warning. `member` has the restored data.
+ * The steps after a restore. `member` has the restored data.
  * Patroni needs a restart, because etcd does not answer requests with a token from before the restore.
  */
-export async function restartPatroni(member: Host, earlierUse: PatroniUse): Promise<Problem | undefined> {
-  const uses = [earlierUse, await patroniUse(member.cluster)]
-  const message = ifUsed(uses, 'Restart Patroni now, in this order')
-  if (!message) return
-  return warning(message, {
-    next: [
-      "The restore sets back Patroni's keys, so a lagging replica can become the primary and lose rows. Patroni may run only on the last primary. On each other node:",
-      command('systemctl stop patroni'),
-      await deleteElectionKeys(member),
-      'On the last primary:',
-      command('systemctl restart patroni'),
-      'Repeat this for at most 2 minutes, until it shows that node as the leader:',
-      command('timeout 20 patronictl list'),
-      'If it shows “Maintenance mode: on”, the restore has brought back a pause. End the pause, and check again:',
-      command('timeout 20 patronictl resume'),
-      'If the node does not lead, keep the other nodes stopped. See “The last primary does not lead” in docs/restore.md.',
-      'Only when it leads, on each other node:',
-      command('systemctl start patroni'),
-    ],
-  })
-}
+export const restartPatroni = async (member: Host, use: PatroniUse): Promise<Advice> => [
+  `${ifUsed([use], 'Restart Patroni now, in this order, or PostgreSQL can lose rows')}.`,
+  'Patroni may run only on the last primary. On each other node:',
+  command('systemctl stop patroni'),
+  await deleteElectionKeys(member),
+  'On the last primary:',
+  command('systemctl restart patroni'),
+  'Repeat this for at most 2 minutes, until that node appears as the leader:',
+  command('timeout 20 patronictl list'),
+  'If it shows “Maintenance mode: on”, end that old pause, and check again:',
+  command('timeout 20 patronictl resume'),
+  'Only when it leads, on each other node:',
+  command('systemctl start patroni'),
+  'Otherwise see “The last primary does not lead” in docs/restore.md.',
+]

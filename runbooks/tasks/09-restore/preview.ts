@@ -1,5 +1,5 @@
 import { notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
-import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { type Cluster, reachable } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
@@ -22,11 +22,9 @@ import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { oldBackupDirectory, unlistedBackups } from '../../etcd/backup/unlisted.ts'
 import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
 import { MANY_KEYS } from '../../etcd/cluster/large-reads.ts'
-import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
-import { dataPaths, oldDataPath } from '../../etcd/service/replace-data.ts'
+import { inspect } from '../../etcd/cluster/state.ts'
 import { snapshotRevision } from './new-cluster.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
-import type { RestoreMarker } from './progress.ts'
 import { canBumpRevision, oldestVersionOn } from './version.ts'
 
 // What the operator reads about a restore. Nothing here changes a host.
@@ -157,21 +155,4 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
     absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
   ]
   return lines.filter(Boolean).join('\n')
-}
-
-/** Shows the new names of the old data. An empty member has none. */
-export async function showOldData(
-  { options, table }: RestoreRun,
-  members: Host[],
-  { timestamp }: RestoreMarker,
-) {
-  const renamedOn = async (member: Host) => {
-    // A real run is here during the outage, so it reads only the paths.
-    const wouldRename = options.dryRun && (await inspectMember(member)).hasData
-    const paths = dataPaths(member).map(path => oldDataPath(path, timestamp))
-    const found = await Promise.all(paths.map(member.file))
-    return paths.filter((_, at) => found[at] || wouldRename).map(path => [member.name, path])
-  }
-  const rows = (await onAll(members, renamedOn)).flat()
-  if (rows.length) table({ columns: ['MEMBER', 'OLD DATA'], rows })
 }

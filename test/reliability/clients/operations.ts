@@ -191,7 +191,8 @@ async function restore({ testbed, clients, measure, run }: Operator) {
       '--confirm-cluster',
       testbed.lab.name,
     )
-    if (outputOf(result).includes('Restart Patroni')) await Promise.all(restarts.map(restart => restart?.()))
+    if (outputOf(result).includes('Patroni needs a restart'))
+      await Promise.all(restarts.map(restart => restart?.()))
   }
   await measure(work, { restored: true })
 }

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import backup from '../../../../runbooks/08-backup.ts'
 import status from '../../../../runbooks/status.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { remarkText } from '../../simulation/advice.ts'
+import { adviceText, remarkText } from '../../simulation/advice.ts'
 import { restorable } from './restorable.ts'
 
 const restoredWithoutTwo = async () => {
@@ -39,4 +40,12 @@ test('a machine that has joined since the restore may start', async () => {
   await w.join()
   w.switchOff('etcd2')
   assert.doesNotMatch((await findingsAbout(w, 'etcd2')).join(), /stay off/)
+})
+
+test('the restore ends with the machines that must stay off, and no later run advises their start', async () => {
+  const w = await restoredWithoutTwo()
+  assert.match(adviceText(w.next()), /^etcd2, etcd3 must stay off.*08-backup.ts --now --limit etcd1/s)
+  const { exit, details } = await w.run(backup, ['--now']).catch(error => error)
+  assert.equal(exit, 3)
+  assert.match(adviceText(details.next), /^etcd2 must stay off/)
 })

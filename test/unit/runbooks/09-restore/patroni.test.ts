@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { emitter } from '../../../../lib/output/events.ts'
+import { nextLines } from '../../../../lib/output/lines.ts'
 import { questionLines } from '../../../../lib/output/screen.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
@@ -29,7 +30,7 @@ const adopted = (data: RegExp, end = 'complete') => {
 const eventsOf = async (w: ReturnType<typeof restorable>, words = RESTORE) => {
   w.events.length = 0
   await w.restore(words)
-  return JSON.stringify(w.events)
+  return JSON.stringify([w.events, w.next()])
 }
 const ORDER =
   /only on the last primary.*systemctl restart patroni.*at most 2 minutes.*leader.*patronictl list.*Only when it leads.*systemctl start patroni/
@@ -55,7 +56,9 @@ test('a restore names Patroni unless the keys show that Patroni does not use the
   const [down, large] = [adopted(/none/), adopted(/none/)]
   for (const machine of down.machines.values()) machine.runs = false
   large.used = 2e9
-  for (const w of [down, large, adopted(/none/, 'incomplete')]) {
+  assert.doesNotMatch(await eventsOf(down), /restart patroni/i, 'the restored keys show it')
+  assert.match(down.asked[0]!, CONDITIONAL)
+  for (const w of [large, adopted(/none/, 'incomplete')]) {
     assert.match(await eventsOf(w), ORDER)
     assert.match(w.asked[0]!, CONDITIONAL)
   }
@@ -100,7 +103,7 @@ test('the steps name each Patroni cluster in the restored data, and have a place
 })
 
 test('the operator learns to stop the replicas while the old cluster still runs, also in a dry run', async () => {
-  const STOP = /Stop Patroni on every replica.*systemctl stop patroni/
+  const STOP = /Stop Patroni on every replica.*failsafe_mode.*--dry-run.*systemctl stop patroni/
   for (const snapshot of [RESTORE, ['--snapshot', 'latest']]) {
     const w = adopted(/^old/)
     w.addBackup('etcd1', snapshotOf(1))
@@ -171,4 +174,18 @@ test('the question of a restore fits on 80 × 24 with its warnings about Patroni
   const screen = rows.slice(-24).join('\n')
   for (const reason of [/authentication off/, /passwords/, /lose\s+rows/, /systemctl stop patroni/])
     assert.match(screen, reason)
+})
+
+test('the last screen of a restore has the machines that must stay off, and ends with the steps for Patroni', async () => {
+  const w = withClients()
+  for (const name of ['etcd2', 'etcd3']) {
+    w.wipe(name)
+    w.switchOff(name)
+  }
+  await w.restore(['--from-survivor', '--without', 'etcd2,etcd3', '--yes'])
+  const rows = nextLines(w.next(), 74).flatMap(line => `      ${line}`.match(/.{1,80}/g)!)
+  const screen = rows.slice(-23).join('')
+  assert.match(screen, /etcd2, etcd3 must stay off.*13-client-access.ts --limit etcd1.*Restart Patroni now/)
+  assert.match(screen, ORDER)
+  assert.doesNotMatch(screen, /Restart Patroni now.*runbooks\//)
 })

@@ -64,7 +64,8 @@ test('a restore names only the old data that exists', async () => {
       w.furnish(host, false)
     }
     await w.restore(RESTORE)
-    assert.deepEqual(JSON.stringify(w.events).match(/(?<=\[")etcd\d(?=","[^"]+\.before-)/g) ?? [], expected)
+    const note = w.events.find(event => event.event === 'note' && event.message.startsWith('The old data'))
+    assert.deepEqual(Object(note).message?.match(/etcd\d(?=:\S+before-)/g) ?? [], expected)
     assert.equal(/stay only in the renamed data/.test(w.asked.join()), expected!.length > 0)
   }
 })
