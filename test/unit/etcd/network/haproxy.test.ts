@@ -37,9 +37,25 @@ test('every member is a server at its address, IPv6 in brackets', async () => {
     [
       'server a 10.0.0.1:2379 verifyhost a',
       'server b [fd00::2]:2379 verifyhost b',
-      'server c c.example:2379 verifyhost c init-addr last,libc,none',
+      'server c c.example:2379 verifyhost c init-addr libc,none',
     ],
   )
+})
+
+test('a DNS name falls back to its last known address, which changes only if the name has moved', async () => {
+  const spec = cluster({}, [member('c', 'c.example')])
+  let config = ''
+  for (const [answer, expected] of [
+    ['10.0.0.3 backup', 'none'],
+    ['10.0.0.3', '10.0.0.3'],
+    ['', '10.0.0.3'],
+    ['10.0.0.4\n10.0.0.3', '10.0.0.3'],
+    ['fd00::3', 'fd00::3'],
+  ]) {
+    const answers = { 'lb1 output timeout 5 getent': answer, 'lb1 text /etc/haproxy/haproxy.cfg': config }
+    config = await configured({ ...TLS, ...answers }, spec)
+    assert.equal(/init-addr libc,(.*)/.exec(config)?.[1], expected)
+  }
 })
 
 test('health checks use GET and mutual TLS', async () => {

@@ -17,6 +17,7 @@ import { oldResticOn } from '../../../../runbooks/etcd/health/preflight/packages
 import { installedEtcd } from '../../../../runbooks/etcd/install/release.ts'
 import { installedRules } from '../../../../runbooks/etcd/network/firewall/in-use.ts'
 import { backendsDown } from '../../../../runbooks/etcd/network/haproxy.ts'
+import { fallbackAddress } from '../../../../runbooks/etcd/network/haproxy-config.ts'
 import { hostname } from '../../../../runbooks/etcd/network/hostnames.ts'
 import { virtualIpInUse } from '../../../../runbooks/etcd/network/virtual-ip.ts'
 import { wrongDnsRecords } from '../../../../runbooks/etcd/service/dns-srv.ts'
@@ -87,6 +88,7 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   allProblems(etcdService(run).unavailable!(run.members[2]!)),
   copyServiceResources(member, member.cluster.backup.elsewhere!)[0]!(member),
   backendsDown(balancer!),
+  fallbackAddress(balancer!, 'etcd1'),
   virtualIpInUse(balancer!, '10.0.0.20'),
   allProblems(networkProblems(member)),
   hostname('a')[1]!(member),
