@@ -21,7 +21,13 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
 import { advertisedAddresses } from './etcd/pki/advertised.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
-import { accessNotApplied, checkOwners, managesClients, revokeReplacedMachines } from './tasks/all/access.ts'
+import {
+  accessNotApplied,
+  checkClientCertificates,
+  checkOwners,
+  managesClients,
+  revokeReplacedMachines,
+} from './tasks/all/access.ts'
 import { confirmNewClientPort } from './tasks/all/ports.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
 
@@ -108,6 +114,7 @@ export default runbook(
     if (hadTls && clientNames(cluster).length)
       run.atEnd(() => check('Check that client access matches the inventory', accessNotApplied(cluster)))
     run.atEnd(checkOwners)
+    if (clientNames(cluster).length) run.atEnd(checkClientCertificates)
     run.atEnd(() => run.hasChanged() || run.suggest([]))
   },
 )

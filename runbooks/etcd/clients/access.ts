@@ -4,7 +4,7 @@ import { sync } from '../../../lib/resources/local-files.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
-import { localRecord, REVOKED, type Recorded, retire } from '../pki/local-record.ts'
+import { HANDED_OUT, localRecord, REVOKED, type Recorded, retire } from '../pki/local-record.ts'
 
 // The clients that the inventory lists under `access`.
 
@@ -78,6 +78,13 @@ export const previousFolders = ({ user, path }: ClientFolder): string[] =>
     .filter(name => name !== user && ownerOf(name) === user)
     .sort()
     .map(name => join(dirname(path), name))
+
+/** The paths of the folders that the client may use: the last that was handed out, and all later folders. */
+export const versionsInUse = (folder: ClientFolder): string[] => {
+  const all = [...previousFolders(folder), folder.path]
+  const last = all.findLastIndex(path => existsSync(join(path, HANDED_OUT)))
+  return all.slice(Math.max(0, last))
+}
 
 /** The certificates that clients have had, including revoked certificates. */
 export const recordedClients = (cluster: ClusterSpec) =>

@@ -21,11 +21,13 @@ import type { Cluster } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { listed } from '../../../lib/util/text.ts'
+import { pkiRepository } from '../backup/restic/credentials.ts'
 import { backUpPki } from '../backup/restic/pki.ts'
 import { unlistedMembers } from '../cluster/member-list.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
 import { pendingClientEndpoint, pendingLoadBalancers } from '../network/old-endpoints.ts'
+import { HANDED_OUT } from '../pki/local-record.ts'
 import { outdatedPki } from '../pki/old-directory.ts'
 import { recordCertificateSerials } from '../pki/serial-record.ts'
 import { casNotLoaded } from '../pki/trusted-cas.ts'
@@ -63,10 +65,21 @@ export const updateClientCredentials = async (run: Run): Promise<void> => {
   const steps = written.map(stepsForClient)
   for (const next of distinct(steps).filter(({ length }) => length)) {
     const alike = written.filter((_, at) => isDeepStrictEqual(steps[at], next))
-    await run.report(warning(`Hand out ${folderNames(run.cluster, alike)} again`, { next }))
+    await run.report(
+      warning(`Hand out ${folderNames(run.cluster, alike)} again`, {
+        next: [next, confirmHandOut(run.cluster, alike)],
+      }),
+    )
   }
   for (const folder of written) markReported(folder)
 }
+
+/** The advice that ends the warnings about the replaced certificates of these folders. */
+export const confirmHandOut = (cluster: ClusterSpec, folders: ClientFolder[]): Advice => [
+  'When every node of the client uses the new files, record that:',
+  folders.map(({ path }) => command`touch ${join(path, HANDED_OUT)}`),
+  pkiRepository(cluster) && runbookCommand('08-backup'),
+]
 
 /** The paths of folders, relative to the inventory. */
 export const folderNames = ({ inventory }: ClusterSpec, folders: ClientFolder[]): string =>

@@ -9,7 +9,7 @@ haproxy_backends() { # STATS_PORT SOCKET CLIENT_PORT NAME/ADDRESS...
   while :; do
     # Column 18 is the status, which is UP before the first check. Column 37 is the last check (management guide, 9.1).
     states=$(haproxy_statistics "$stats_port" "$socket" |
-      awk -F, '$1 == "etcd" && $2 != "BACKEND" { print $2, ($37 ~ /INI$/ ? "INI" : $18) }')
+      awk -F, '$1 == "etcd" && $2 != "BACKEND" { print $2, ($18 ~ /^UP/ && $37 ~ /INI$/ ? "INI" : $18) }')
     tries=$((tries - 1))
     if [ "$tries" = 0 ] || ! down_but_listening "$@"; then break; fi
     sleep 0.1

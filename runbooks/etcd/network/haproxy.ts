@@ -40,7 +40,7 @@ export const configuredServers = async (host: Host): Promise<Map<string, string>
 }
 
 /**
- * Each member's state by name: `UP`, `DOWN`, `DRAIN`, or `INI` before its first check. Empty without an answer.
+ * Each member's state by name, such as `UP`, `MAINT`, or `INI` before its first check. Empty without an answer.
  * It waits a moment for the `awaited` members, which may have just started.
  */
 export const backends = async (host: Host, awaited = host.cluster.members): Promise<Map<string, string>> => {

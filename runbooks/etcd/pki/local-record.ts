@@ -18,6 +18,8 @@ import { certificatesIn, inspectCertificate, issuerAmong } from './certificate.t
 export const REVOKED = 'revoked'
 /** The name of the record in the PKI directory. */
 export const LOCAL_RECORD = 'serials'
+/** The operator creates this marker file in a client's folder once the client uses that folder. */
+export const HANDED_OUT = 'handed-out'
 
 export type Recorded = {
   kind: 'member' | 'load-balancer' | 'client' | 'ca'

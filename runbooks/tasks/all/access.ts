@@ -1,9 +1,10 @@
-import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { failed, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { clientNames, recordedClients } from '../../etcd/clients/access.ts'
 import { clusterHasAuth, missingAuth } from '../../etcd/clients/users.ts'
+import { expiringClients } from '../../etcd/health/status/clients.ts'
 import { unownedCredentials } from '../../etcd/health/unowned-credentials.ts'
 import { ofFormerMembers, revokeFormerMembers } from '../../etcd/service/revoke.ts'
 
@@ -42,6 +43,16 @@ export async function checkOwners({ cluster, options, hasChanged, check, report 
   await check(
     'Check that every credential has an owner',
     first ? refused(first.message, { ...first.details, state }) : false,
+  )
+}
+
+/** A run without changes fails, because the warnings of a nightly job that succeeds are not read. */
+export async function checkClientCertificates({ cluster, hasChanged, check }: Run) {
+  if (hasChanged()) return
+  const state = 'the hosts match the inventory'
+  await check(
+    'Check that no client certificate expires soon',
+    Array.from(expiringClients(cluster, new Date()), ({ message, next }) => failed(message, { state, next })),
   )
 }
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { failed } from '../../../lib/errors/problem.ts'
@@ -83,4 +83,12 @@ test('a restore writes nothing to restic, also if it has created CAs', async () 
   const { w, demo, copiedKeys } = await withRepository()
   await w.run(onlyPki(restore))
   assert.deepEqual([copiedKeys(), isPkiCopyOutdated(demo)], [[], true])
+})
+
+test('a folder that was handed out needs a new copy, or the next fetch would undo that', async () => {
+  const { w, demo } = await withRepository()
+  await w.run(startCluster)
+  mkdirSync(`${demo.pki.directory}/access/pg`, { recursive: true })
+  writeFileSync(`${demo.pki.directory}/access/pg/handed-out`, '')
+  assert.ok(isPkiCopyOutdated(demo))
 })

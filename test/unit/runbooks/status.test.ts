@@ -66,9 +66,9 @@ test('a healthy cluster shows a table, its warnings and a summary', async () => 
     `
 Status
   MEMBER  ID  VERSION  ROLE      DB          CERTIFICATE  LB  BACKUP
-  etcd1   1   3.5.33   leader    20 kB, 2 %  –            –   –
-  etcd2   2   3.5.33   follower  20 kB, 2 %  –            –   –
-  etcd3   3   3.5.33   follower  20 kB, 2 %  –            –   –
+  etcd1   1   3.5.33   leader    20 kB, 2 %  –            up  –
+  etcd2   2   3.5.33   follower  20 kB, 2 %  –            up  –
+  etcd3   3   3.5.33   follower  20 kB, 2 %  –            up  –
   ! There is no good backup yet
       zx runbooks/08-backup.ts --now
 

@@ -16,7 +16,7 @@ import type { Run } from '../../../../lib/steps/run.ts'
 import { makeUntracked } from '../../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
-import { LOCAL_RECORD } from '../../pki/local-record.ts'
+import { HANDED_OUT, LOCAL_RECORD } from '../../pki/local-record.ts'
 import { FETCH_PKI, outdatedPki } from '../../pki/old-directory.ts'
 import { pkiRepository, requireOwnPkiPassword } from './credentials.ts'
 import { createRepository, restic, resticSnapshots } from './repository.ts'
@@ -35,7 +35,10 @@ const filesIn = (directory: string): string[] =>
 const digestOf = (directory: string): string =>
   sha256(
     filesIn(directory)
-      .filter(path => path === LOCAL_RECORD || /\.(crt|key|pem)$|^password$/.test(basename(path)))
+      .filter(
+        path =>
+          [LOCAL_RECORD, HANDED_OUT, 'password'].includes(basename(path)) || /\.(crt|key|pem)$/.test(path),
+      )
       .map(path => `${sha256(readFileSync(join(directory, path)))} ${path}\n`)
       .join(''),
   )

@@ -64,8 +64,9 @@ export function* deletedCertificates({ host, certificates }: HostCertificates<Me
     ])
 }
 
-/** Days. Less than 7 are urgent. */
-const SOON = 30
+/** Days before an expiry. */
+export const SOON = 30
+export const URGENT = 7
 
 /** A CA that expires soon hides its certificates, because a new certificate would expire with it. */
 export function* expiringCertificates({ host, certificates }: HostCertificates): Findings {
@@ -86,7 +87,7 @@ export function* expiringCertificates({ host, certificates }: HostCertificates):
       ])
     else if (days < 0) yield finding(fail, 'has expired')
     else if (days < SOON && canRenew)
-      yield finding(days < 7 ? fail : warn, `expires in ${count(days, 'day')}`)
+      yield finding(days < URGENT ? fail : warn, `expires in ${count(days, 'day')}`)
   }
 }
 

@@ -106,6 +106,8 @@ const neededReads = (cluster: Cluster): Record<string, string[]> => ({
   ],
   'balancer-not-set-up': [paths.haproxyConfig],
   'balancer-down': [paths.haproxyUnit],
+  'balancer-silent': ['haproxy_backends'],
+  'missing-file': [cluster.install.directory, paths.binary(cluster, 'etcd'), paths.balancerSsl.directory],
   'keepalived-down': [paths.keepalivedUnit],
   'virtual-address-not-set-up': [paths.keepalivedConfig],
   'virtual-address': [paths.keepalivedConfig, 'ip -o addr'],

@@ -1,10 +1,10 @@
 import { type Advice, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
-import { listed } from '../../../../lib/util/text.ts'
+import { listed, names } from '../../../../lib/util/text.ts'
 import { hasNewPeerAddress, listEntry, unlistedMembers } from '../../cluster/member-list.ts'
 import { type Findings, fail, warn } from '../finding.ts'
-import type { ClusterReading, LoadBalancerReading, MemberReading } from './read.ts'
+import type { ClusterReading, LoadBalancerReading } from './read.ts'
 
 const SET_UP = runbookCommand('07-haproxy')
 const restart = (host: Host, unit: string) => [showLog(host, unit), 'Fix the cause, then start it:', SET_UP]
@@ -18,6 +18,13 @@ export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
   }
   if (!balancer.runsHaproxy)
     yield fail('balancer-down', `HAProxy on ${name} is not running`, restart(host, 'haproxy'))
+  else if (!balancer.backends.size)
+    yield host.cluster.haproxy.statsPort || balancer.hasSocketClient
+      ? fail('balancer-silent', `HAProxy on ${name} runs, but does not report its members`, [
+          'if it hangs, restart it. Its clients must reconnect:',
+          onHost(host, 'systemctl restart haproxy'),
+        ])
+      : warn('balancer-silent', `Cannot read the state of HAProxy on ${name}`, `install socat on ${name}`)
 
   const wanted = host.cluster.virtualAddress?.address
   if (virtualIp && !wanted)
@@ -76,18 +83,35 @@ export function* otherServers(balancer: LoadBalancerReading, cluster: ClusterRea
     )
 }
 
-/** A member serves, but a working load balancer sends it no clients. */
-export function* backendDown({ name, isVoting }: MemberReading, { loadBalancers }: ClusterReading): Findings {
-  for (const { host, isConfigured, runsHaproxy, backends } of loadBalancers) {
-    const state = isVoting && isConfigured && runsHaproxy && backends.get(name)
-    const message = `${name} serves, but gets no clients from ${host.name}`
+/** HAProxy also uses a member before its first check. */
+const GETS_CLIENTS = ['UP', 'INI']
+
+/** Members serve, but a working load balancer sends them no clients. One finding for each state. */
+export function* unusedMembers(balancer: LoadBalancerReading, { members }: ClusterReading): Findings {
+  const { host, isConfigured, runsHaproxy, backends } = balancer
+  if (!isConfigured || !runsHaproxy) return
+  const states = new Set(backends.values())
+  for (const state of states) {
+    const unused = members.filter(({ name, isVoting }) => isVoting && backends.get(name) === state)
+    if (GETS_CLIENTS.includes(state) || !unused.length) continue
+    const message = `${names(unused)} ${unused[1] ? 'serve, but get' : 'serves, but gets'} no clients from ${host.name}`
     if (state === 'DOWN')
       yield fail('backend-down', `${message}: the health check fails`, [
         showLog(host, 'haproxy'),
         'If a certificate or an address is outdated, update it:',
         runbookCommand('all'),
       ])
-    if (state === 'DRAIN') yield warn('backend-drained', `${message}: it is drained`, SET_UP)
+    else if (state === 'DRAIN')
+      yield (states.has('UP') ? warn : fail)(
+        'backend-drained',
+        `${message}: ${unused[1] ? 'they are' : 'it is'} drained`,
+        SET_UP,
+      )
+    else
+      yield fail('backend-down', `${message}: HAProxy reports ${state}`, [
+        `a reload resets that state. DNS names of members must resolve on ${host.name}:`,
+        onHost(host, 'systemctl reload haproxy'),
+      ])
   }
 }
 

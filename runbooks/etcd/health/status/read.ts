@@ -33,6 +33,8 @@ import { REFUSE_MS } from '../preflight/clock.ts'
 import { unownedCredentials } from '../unowned-credentials.ts'
 import { readCertificates } from './certificates.ts'
 import { readProtectedFiles } from './cis-benchmark.ts'
+import { expiringClients } from './clients.ts'
+import { installationFindings } from './installed.ts'
 import { machineFindings } from './machines.ts'
 import { portFindings } from './ports.ts'
 import { unlistedBackupFindings } from './unlisted-backups.ts'
@@ -66,9 +68,10 @@ const readDiskPercent = async (host: Host): Promise<number | undefined> => {
 /** etcd logs each fsync that takes more than a second (wal.warnSyncDuration). */
 const SLOW_FSYNCS = `newest_json_lines 5000 -u ${paths.UNIT} --since -15min | grep -c '"msg":"slow fdatasync"'`
 
-/** systemd's result, if the last run of a service failed. */
+/** systemd's result, if the last run of an installed service failed. Its load state, if it cannot run. */
 const readFailure = async (host: Host, service: string): Promise<string | undefined> => {
-  const { LoadState, Result } = await host.unit(service)
+  const { LoadState = 'not-found', Result } = await host.unit(service)
+  if (!['loaded', 'not-found'].includes(LoadState)) return LoadState
   return LoadState === 'loaded' && Result !== 'success' ? Result : undefined
 }
 
@@ -122,6 +125,7 @@ const readLoadBalancer = (host: Host, { members }: ClusterState, now: Date) =>
       host,
       members.filter(({ isFrozen }) => !isFrozen),
     ),
+    hasSocketClient: host.output('socket_client'),
     servers: configuredServers(host),
     keepalived: host.unit('keepalived.service'),
     virtualIp: configuredVirtualIp(host),
@@ -138,6 +142,8 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     backupsAhead: backupsAheadOf(state),
     unlistedBackups: unlistedBackupFindings(state),
     machines: machineFindings(state),
+    installation: installationFindings(state),
+    clients: [...expiringClients(cluster, now)],
     move: unfinishedMove(state),
     formerMembers: formerMembers(state),
     clusterCount: countClusters(state),

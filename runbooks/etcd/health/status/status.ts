@@ -17,7 +17,7 @@ import {
 } from './drift.ts'
 import { withDataChoice, withoutEffectsOfCopy, withoutEffectsOfFailure } from './effects.ts'
 import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
-import { backendDown, loadBalancerHealth, otherServers, virtualIpHolders } from './load-balancers.ts'
+import { loadBalancerHealth, otherServers, unusedMembers, virtualIpHolders } from './load-balancers.ts'
 import type { ClusterReading } from './read.ts'
 import { loadBalancerRow, memberRow } from './rows.ts'
 import {
@@ -82,9 +82,11 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each(loadBalancers, loadBalancerHealth),
     ...each(loadBalancers, otherServers),
     ...cluster.closedPorts,
-    ...each(members, backendDown),
+    ...each(loadBalancers, unusedMembers),
     ...virtualIpHolders(cluster),
     ...each([...members, ...loadBalancers], expiringCertificates),
+    // An old pki/ lacks the renewals, and has its own finding.
+    ...(cluster.outdatedPki ? [] : cluster.clients),
     ...each([...members, ...loadBalancers], insecureFiles),
     ...each(members, insecurePorts),
     ...authentication(cluster),
@@ -98,6 +100,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...unfinishedRotation(members),
     ...versions(cluster),
     ...unfinishedSetup(cluster),
+    ...cluster.installation,
     ...backupSpace(cluster),
     ...each(members, failedBackup),
     ...each(members, futureBackup),

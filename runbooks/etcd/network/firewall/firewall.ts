@@ -11,7 +11,8 @@ import { firewallLosses } from './losses.ts'
 import { PRINT_SSH, sshPorts } from './open-ports.ts'
 import { ruleValues } from './rules.ts'
 
-const loadedRules: Resource = async host => {
+/** The kernel has the rules of the managed file. */
+export const loadedRules: Resource = async host => {
   const program = firewallProgram(host.cluster)
   const drift = await host.output(sh`[ ! -x ${program} ] || ${program} check || read_failed etcd-firewall`)
   if (!drift) return

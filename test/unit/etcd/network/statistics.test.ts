@@ -26,7 +26,12 @@ const page = (...rows: string[]) =>
 
 test('haproxy_backends prints each state, and INI before the first check', async t => {
   const port = await listening(t, () =>
-    page(row('etcd1', 'UP'), row('etcd2', 'DOWN 1/2'), row('etcd3', 'UP', '* INI'), row('etcd4', 'MAINT')),
+    page(
+      row('etcd1', 'UP'),
+      row('etcd2', 'DOWN 1/2'),
+      row('etcd3', 'UP', '* INI'),
+      row('etcd4', 'MAINT', 'INI'),
+    ),
   )
   const { stdout } = await call('haproxy_backends', `${port}`, '/none', '1')
   assert.equal(stdout, 'etcd1 UP\netcd2 DOWN 1/2\netcd3 INI\netcd4 MAINT\n')

@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
-import { rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
 import { moveToRevoked } from '../../../../runbooks/etcd/clients/access.ts'
 import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
+import { expiringAt } from '../../etcd/pki/expiry.ts'
+import { DAY } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { emptyHosts, restarted, type Secured } from '../promises/fixture.ts'
@@ -54,6 +56,32 @@ test('all.ts adds, changes and revokes clients, and asks before it revokes', asy
   w.demo.access = {}
   await w.run(all)
   assert.deepEqual([[...etcd.users.keys()], etcd.on], [['root'], true])
+})
+
+test('a replaced certificate fails the drift job in its last 30 days, until its successor is handed out', async () => {
+  const { w } = await listing()
+  await w.run(access)
+  const { directory } = w.demo.pki
+  const file = `${directory}/access/reports/reports.crt`
+  const renewWithDaysLeft = async (days: number) => {
+    const end = new Date(Date.now() + (days + 0.5) * DAY)
+    writeFileSync(file, expiringAt(readFileSync(file, 'utf8'), `${directory}/client-ca.key`, end))
+    assert.ok(await w.run(all))
+  }
+  await renewWithDaysLeft(30)
+  assert.equal(await w.run(all, ['--dry-run']), 0)
+
+  // The marker file of one renewal does not count for the next.
+  for (const days of [20, 29]) {
+    await renewWithDaysLeft(days)
+    const { exit, message, details }: Problem = await w.run(all, ['--dry-run']).catch(error => error)
+    assert.deepEqual(
+      [exit, message],
+      [1, `The client reports may still use its old certificate, which expires in ${days} days`],
+    )
+    writeFileSync(/^touch (.*)/m.exec(adviceText(details.next))![1]!, '')
+    assert.equal(await w.run(all, ['--dry-run']), 0)
+  }
 })
 
 test('a revocation that has not reached every member is reported, and all.ts finishes it', async () => {

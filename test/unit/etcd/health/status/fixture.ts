@@ -105,6 +105,7 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
   const outputs = {
     'df -Pk': 'overlay 100 25 75 25% /',
     patroni_keys: 'complete',
+    haproxy_backends: 'etcd1 UP\netcd2 UP\netcd3 UP',
     auth_state: 'on',
     users_and_roles: 'complete',
     ...etcdOutputs(host.name.slice(-1), own),
@@ -115,7 +116,7 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
     if (query === 'clock') return { offsetMs: own.skew ?? 0, uncertaintyMs: 0 }
     const [, kind, about = ''] = /^(\w+) (.*)$/s.exec(query) ?? []
     if (kind === 'text') return texts[about]
-    if (kind === 'unit') return own.units?.[about] ?? ACTIVE
+    if (kind === 'unit') return { UnitFileState: 'enabled', ...(own.units?.[about] ?? ACTIVE) }
     if (kind === 'output') return Object.entries(outputs).find(([part]) => about.includes(part))?.[1]
     if (!files[about] && !texts[about]) return undefined
     const [, , mode = 0o644, owner = 'root', group = owner] =

@@ -19,9 +19,9 @@ const [etcd1, etcd2, etcd3] = [demo.members[0]!, demo.members[1]!, demo.members[
 type Server = { name: string; address: string }
 const etcd4 = { name: 'etcd4', address: '10.0.0.14' }
 
-/** Without `haproxy_backends`, HAProxy has no statistics, as with statsPort 0 and no socket client. */
+/** HAProxy has no statistics, as with statsPort 0 and no socket client. */
 const balancing = (...servers: Server[]) => ({
-  lb1: { texts: { [paths.haproxyConfig]: haproxyWith(...servers) } },
+  lb1: { texts: { [paths.haproxyConfig]: haproxyWith(...servers) }, outputs: { haproxy_backends: '' } },
 })
 
 const finding = async (hosts: Hosts, spec = demo) => {

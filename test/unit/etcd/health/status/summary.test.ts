@@ -80,7 +80,7 @@ test('a row has the documented fields, and a member that does not answer keeps i
     bootstrapping: false,
     certificates: [],
     diskUsed: 25,
-    backends: {},
+    backends: { lb1: 'up' },
   })
   assert.deepEqual([down?.id, away?.id, away?.said], ['2', '3', 'nothing answered'])
 })
