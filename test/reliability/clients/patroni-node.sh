@@ -34,6 +34,7 @@ EOF
 [Service]
 User=postgres
 ExecStart=/usr/bin/patroni $CONFIG
+ExecReload=/bin/sh -c 'kill -HUP \$MAINPID'
 KillMode=process
 EOF
 }
