@@ -97,7 +97,6 @@ restore_as_printed() {
   accepts_writes
   run -0 runbook 09-restore --snapshot latest --yes --confirm-cluster "$LAB"
   echo "$output"
-  [[ ${output##*Next:} != *13-client-access* ]] || runbook 13-client-access --yes
   follow_steps 'Restart Patroni now'
 }
 

@@ -19,7 +19,10 @@ export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni
   )
   suggest([
     absent.length > 0 && mustStayOff(absent),
-    (await mustApplyAccess(cluster)) && runbookCommand('13-client-access', limit),
+    (await mustApplyAccess(cluster)) && [
+      use === 'yes' && 'After the steps for Patroni below, run:',
+      runbookCommand('13-client-access', limit),
+    ],
     use !== 'yes' && [runbookCommand('status'), runbookCommand('08-backup', '--now', limit)],
     use !== 'no' && (await restartPatroni(members[0]!, use)),
   ])

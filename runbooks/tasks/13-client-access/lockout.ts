@@ -191,6 +191,11 @@ export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem 
   if (!patroni && !isNew) return
   return warning(
     `${name} ${patroni ? 'is stopped or locked out' : 'cannot read or change routes until it has its password'}`,
-    { next: `On each node, ${configure}. Then restart ${TITLES[program]} there.` },
+    {
+      next: [
+        patroni && 'After a restore, keep the order of “Restore under Patroni” in docs/restore.md.',
+        `On each node, ${configure}. Then restart ${TITLES[program]} there.`,
+      ],
+    },
   )
 }

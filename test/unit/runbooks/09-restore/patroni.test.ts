@@ -185,7 +185,10 @@ test('the last screen of a restore has the machines that must stay off, and ends
   await w.restore(['--from-survivor', '--without', 'etcd2,etcd3', '--yes'])
   const rows = nextLines(w.next(), 74).flatMap(line => `      ${line}`.match(/.{1,80}/g)!)
   const screen = rows.slice(-23).join('')
-  assert.match(screen, /etcd2, etcd3 must stay off.*13-client-access.ts --limit etcd1.*Restart Patroni now/)
+  assert.match(
+    screen,
+    /etcd2, etcd3 must stay off.*After the steps.*13-client-access.ts --limit etcd1.*Restart Patroni now/,
+  )
   assert.match(screen, ORDER)
   assert.doesNotMatch(screen, /Restart Patroni now.*runbooks\//)
 })
