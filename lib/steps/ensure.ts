@@ -21,7 +21,7 @@ export type Change = {
   content?: string
   /** The text of a file after the change, if a diff may show it. Later steps of a dry run compare with it. */
   text?: string
-  /** A running service must restart to see the change. */
+  /** A running service must restart to see the change, or must test it. So `rolling` changes one host at a time. */
   restarts?: boolean
   /** systemd must reload its units afterwards. `included`: the script does that, also for the change before it. */
   daemonReload?: boolean | 'included'

@@ -51,6 +51,7 @@ roll_back() { # UNIT
     if [ -e "$KEPT/$1$path" ] || [ -L "$KEPT/$1$path" ]; then
       cp -aT "$KEPT/$1$path" "$path.old"
       [ -L "$path.old" ] || sync "$path.old"
+      [ -L "$path.old" ] || [ ! -d "$path.old" ] || rm -rf "$path" # a directory cannot replace a link
       mv -fT "$path.old" "$path"
     else
       rm -f "$path"

@@ -108,6 +108,37 @@ health_of() {
   unchanged all
 }
 
+# rejected USE FILE HOST CN NAMES: gives FILE a critical extension that Go does not know. 05 must roll HOST back.
+rejected() {
+  local before
+  before=$(installed_pairs)
+  (spoil && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$2-key.pem" -out "$2.pem" \
+    -subj "/CN=$4" -days 90 -CA ca.pem -CAkey ca-key.pem -addext basicConstraints=critical,CA:FALSE \
+    ${5:+-addext "subjectAltName=$5"} -addext 1.2.3.4=critical,ASN1:NULL)
+  pki "from: $PWD/spoilt"
+  run -1 runbook 05-pki --yes
+  [[ $output == *"a new connection with the $1 failed"*"$3 is rolled back and healthy"* ]]
+  [ "$(installed_pairs)" = "$before" ]
+  etcdctls etcd1 --endpoints="https://$(address lb1):2379" put /rejected "$2"
+}
+
+installed_pairs() {
+  each sh -c 'cat /etc/etcd/ssl/*/.sums' | sort
+  on lb1 cat /etc/haproxy/etcd/check/.sums
+}
+
+@test "B3: a certificate that only etcd rejects is rolled back" {
+  cd "$BATS_TEST_TMPDIR"
+  sans="DNS:etcd2,IP:$(address etcd2),DNS:lb1,IP:$(address lb1),DNS:localhost,IP:127.0.0.1"
+  rejected 'server certificate' etcd2-server etcd2 'etcd members' "$sans"
+  rejected 'peer certificate' etcd2-peer etcd2 'etcd members' "$sans"
+  rejected 'admin certificate' admin '' root
+  rejected 'certificate for health checks' haproxy-check lb1 haproxy-check
+  pki "from: $CFSSL"
+  runbook all
+  unchanged all
+}
+
 @test "B3: all key formats, encrypted keys and intermediate CAs work" {
   cd "$CFSSL"
   # etcd1 gets PKCS#1, etcd2 gets encrypted PKCS#8, and etcd3 gets an intermediate CA.

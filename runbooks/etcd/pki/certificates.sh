@@ -67,9 +67,11 @@ put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches
   before=''
   [ ! -L "$1" ] || before=$(readlink "$1")
   put_link "$1" "${made##*/}"
+  # After a killed run, a rollback needs an older version.
+  verified=$(readlink "$KEPT"/*"$1") || :
   for old in "$versions"-????????; do
     case ${old##*/} in
-      "${made##*/}" | "$before") ;;
+      "${made##*/}" | "$before" | "$verified") ;;
       *) [ ! -e "$old/.sums" ] || rm -rf "$old" ;;
     esac
   done

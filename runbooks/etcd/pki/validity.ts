@@ -90,7 +90,7 @@ const isCa = ({ ca }: X509Certificate): boolean => ca
 /** Why a certificate cannot act as a CA at `now`. */
 export const caFault = (one: X509Certificate, now: Date): Fault | undefined =>
   one.ca
-    ? dateFault(one, now)
+    ? (dateFault(one, now) ?? curveFault(one))
     : {
         what: `contains ${nameOf(one.subject)}, which is not a CA (it lacks CA:TRUE, or keyCertSign in its key usage)`,
         because: 'members and clients refuse the certificates that it signs',
@@ -148,6 +148,16 @@ const BROKEN = {
   '06072a8648ce380403': 'SHA-1',
 }
 
+/** LibreSSL writes such keys. Node names their curve anyway, so this finds the identifier prime-field (RFC 3279). */
+const curveFault = ({ raw }: X509Certificate): Fault | undefined => {
+  if (!raw.includes('06072a8648ce3d0101', 0, 'hex')) return
+  return {
+    what: 'has an EC key with explicit curve parameters',
+    because: 'etcd reads only keys that name their curve',
+    next: 'reissue it with a new key. With openssl, add -pkeyopt ec_param_enc:named_curve',
+  }
+}
+
 const STRONG = ['ecdsa-p256', 'ecdsa-p384', 'ec secp521r1', 'ed25519']
 const isWeak = (key: KeyObject): boolean =>
   key.asymmetricKeyType === 'rsa'
@@ -169,6 +179,7 @@ const contentFaults = (leaf: X509Certificate, chain: X509Certificate[]): (Fault 
       because: 'the key is insecure, or TLS does not support it',
       next: 'reissue it with RSA 2048 or more, or ECDSA P-256',
     },
+    [leaf, ...chain].map(curveFault).find(Boolean),
     broken && {
       what: `is signed with ${broken[1]}`,
       because: 'such signatures can be forged, and etcd refuses them',

@@ -35,6 +35,7 @@ import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import { firewallUnit, haproxyUnit, keepalivedUnit, UNIT } from '../../etcd/inventory/paths.ts'
 import { lastBackend } from '../../etcd/network/drain.ts'
 import { backendsDown } from '../../etcd/network/haproxy.ts'
+import { testOnLoadBalancer, testOnMember } from '../../etcd/service/certificate-test.ts'
 import { cannotRestart, quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
 import { bootProblems, brokenBootFile } from './boot.ts'
 import { hostsOn, rolesOf } from './machine.ts'
@@ -169,7 +170,7 @@ const otherHostDown = (run: Run, machine: Host) =>
 
 const wouldNotStart = (host: Host): Problems => [
   preflightFindings(host),
-  [...unitsOf(host), firewallUnit].map(
+  [...unitsOf(host), firewallUnit, testOnMember.unit, testOnLoadBalancer.unit].map(
     async unit =>
       (await hasUnverifiedChange(host, unit)) &&
       notRebooting(host, `the last change of ${unit} is not verified`, {

@@ -22,6 +22,7 @@ import { dropInValues } from '../../etcd/network/haproxy-config.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { serialsOf } from '../../etcd/pki/serial-record.ts'
 import { systemTrust } from '../../etcd/pki/trusted-cas.ts'
+import { testOnLoadBalancer, testOnMember } from '../../etcd/service/certificate-test.ts'
 
 /**
  * Reads what runbooks 00 to 08 compare, in two round trips instead of twelve.
@@ -62,12 +63,13 @@ const readFiles = (host: Host) => {
     paths.firewallUnitFile,
     paths.firewallProgram(host.cluster),
   ]
+  const test = host.role === 'member' ? testOnMember : testOnLoadBalancer
   const all = ['/etc/hosts', ...texts, ...files]
   return Promise.all([
     ...['/etc/hosts', paths.moveMarker, ...firewall, ...texts].map(host.text),
     ...[...all, ...all.map(dirname)].map(host.file),
     ...units.map(host.unit),
-    ...[paths.firewallUnit, ...units].map(unit => hasUnverifiedChange(host, unit)),
+    ...[paths.firewallUnit, test.unit, ...units].map(unit => hasUnverifiedChange(host, unit)),
   ])
 }
 

@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { sha256 } from '../../../lib/resources/files.ts'
 import type { File } from '../../../lib/ssh/batch.ts'
 import type { HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
@@ -8,8 +9,8 @@ import { FILE } from './fake-hosts.ts'
 type Entry = File & { text?: string }
 export type Machine = {
   files: Map<string, Entry>
-  /** The files that a rollback restores. */
-  kept?: Map<string, Entry | undefined>
+  /** The files that a rollback restores, by unit. */
+  kept?: Map<string, [string, Entry | undefined][]>
   /** The files of an unverified change, as they were at its restart. */
   restartedWith?: [string, Entry | undefined][]
   runs: boolean
@@ -80,19 +81,27 @@ export const FILE_FUNCTIONS: ShellFunctions = {
   mark_bootstrap: (m, [path, text]) => put(m, path!, [], { text }),
   remove_file: (m, [path]) => void m.files.delete(path!),
   keep_old: (m, [unit, ...all]) => {
-    m.kept ??= new Map(all.map(path => [path, m.files.get(path)]))
+    // A link to a key pair is simulated as the files below it.
+    const below = [...m.files.keys()].filter(path => all.includes(dirname(path)))
+    m.kept ??= new Map()
+    if (!m.kept.has(unit!))
+      m.kept.set(
+        unit!,
+        [...all, ...below].map(path => [path, m.files.get(path)]),
+      )
     m.restartedWith = undefined
     put(m, keptPaths(unit), [])
   },
-  mark_restarted: m => {
-    m.restartedWith = m.kept && [...m.kept.keys()].map(path => [path, m.files.get(path)])
+  mark_restarted: (m, [unit]) => {
+    m.restartedWith = m.kept?.get(unit!)?.map(([path]) => [path, m.files.get(path)])
   },
-  roll_back: m => {
+  roll_back: (m, [unit]) => {
     m.restartedWith = undefined
-    for (const [path, file] of m.kept ?? []) file ? m.files.set(path, file) : m.files.delete(path)
+    for (const [path, file] of m.kept?.get(unit!) ?? []) file ? m.files.set(path, file) : m.files.delete(path)
   },
   forget_old: (m, [unit]) => {
-    m.kept = m.restartedWith = undefined
+    m.kept?.delete(unit!)
+    m.restartedWith = undefined
     m.files.delete(keptPaths(unit))
   },
 }

@@ -48,6 +48,8 @@ export const SYSTEM_COMMANDS: ShellFunctions = {
       : put(m, `group ${words.at(-1)}`, []),
   useradd: (m, words) =>
     m.files.has(`user ${words.at(-1)}`) ? 'the user already exists' : put(m, `user ${words.at(-1)}`, []),
+  test_member_certificates: () => {},
+  test_check_certificate: () => {},
   mark_installed: () => {},
   'apt-get install': (m, words) => put(m, `package ${words.at(-1)}`, []),
 }

@@ -43,6 +43,19 @@ const ROWS: [damage: (certs: CertificateFolder) => void, what: string, next: Reg
     'certs/etcd2.pem has a key that is too weak: rsa-1024',
     /RSA 2048/,
   ],
+  [
+    certs => certs.member('etcd2', { curveEncoding: 'explicit' }),
+    'certs/etcd2.pem has an EC key with explicit curve parameters',
+    /ec_param_enc:named_curve/,
+  ],
+  [
+    certs => {
+      certs.ca('next', { curveEncoding: 'explicit' })
+      certs.concat('ca.pem', 'ca.pem', 'next.pem')
+    },
+    'certs/ca.pem has an EC key with explicit curve parameters',
+    /ec_param_enc:named_curve/,
+  ],
   [certs => certs.member('etcd2', { digest: 'sha1' }), 'certs/etcd2.pem is signed with SHA-1', /SHA-256/],
   [
     certs => certs.member('etcd2', { isCa: true }),

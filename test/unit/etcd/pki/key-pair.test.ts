@@ -90,6 +90,19 @@ test('a certificate and its key flip together behind one link, and old pairs go'
   assert.equal(statSync(path).mode & 0o777, 0o755)
 })
 
+for (const kind of ['link', 'directory'])
+  test(`a rollback finds the verified pair after several killed renewals (${kind})`, async t => {
+    const { run, at, read } = sandbox(t, { '/var/lib/etcd-runbooks/kept': 'kept' })
+    const path = at('work/server')
+    const { code, stderr } = await run([
+      kind === 'link' ? put(path, '1') : sh`mkdir ${path} && echo key 1 >${path}/tls.key`,
+      sh`keep_old certificates ${path} && rm -r ${path}`,
+      ...['2', '3', '4'].map(serial => put(path, serial)),
+      sh`roll_back certificates`,
+    ])
+    assert.deepEqual([code, stderr, read('work/server/tls.key')], [0, '', 'key 1\n'])
+  })
+
 test('a joined pair holds the certificate and then the key', async t => {
   const { run, at, read } = sandbox(t)
   assert.equal((await run([put(at('work/check'), '1', 'joined')])).code, 0)

@@ -15,6 +15,7 @@ export type Request = {
   subject?: string
   /** A curve such as `P-384`, or `rsa:BITS`. */
   key?: string
+  curveEncoding?: 'explicit'
   days?: number
   digest?: string
   isCa?: boolean
@@ -47,6 +48,7 @@ export const certificateFolder = (parent = temporaryFolder()) => {
       ...(key.startsWith('rsa')
         ? ['-newkey', key]
         : ['-newkey', 'ec', '-pkeyopt', `ec_paramgen_curve:${key}`]),
+      ...(request.curveEncoding ? ['-pkeyopt', `ec_param_enc:${request.curveEncoding}`] : []),
       ...(by ? ['-CA', at(`${by}.pem`), '-CAkey', at(`${by}-key.pem`)] : []),
       ...Object.entries(extensions).flatMap(([type, value]) =>
         value ? ['-addext', `${type}=${value}`] : [],
