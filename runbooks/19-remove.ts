@@ -34,6 +34,7 @@ import { includedHosts } from './etcd/inventory/without.ts'
 import { WITHOUT_QUORUM } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { handAddedServices } from './etcd/network/other-services.ts'
+import { saveRevocations } from './etcd/pki/revocation.ts'
 import { firewallService, noFirewall } from './etcd/service/firewall.ts'
 import { dataPaths, stopMember } from './etcd/service/replace-data.ts'
 import { confirmSetAside, setAside } from './etcd/service/set-aside.ts'
@@ -110,6 +111,7 @@ export default runbook(
     await check('Check that the data can be renamed', members.map(dataIsMountPoint))
     if (needsBackup && !interrupted) await check('Check that a last backup is possible', cannotBackUp(run))
     await confirm(run, machines)
+    await saveRevocations(run)
     if (needsBackup && !interrupted) {
       await reportDiagnosis(run)
       await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])

@@ -1,16 +1,20 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { unifiedDiff } from '../../../lib/output/diff.ts'
 import { file } from '../../../lib/resources/files.ts'
+import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
 import { advertisedEndpoints } from './advertised.ts'
 import { inspectCertificate } from './certificate.ts'
 import { CRL_DATE, decodeCrl, encodeCrl } from './crl.ts'
-import { clientCertificates, REVOKED, revokedLocally } from './local-record.ts'
+import { clientCertificates, LOCAL_RECORD, REVOKED, revokedLocally } from './local-record.ts'
 
 /** The operator has revoked a certificate that this host still uses. */
 export const revokedButInUse = async (host: Host): Promise<Problem | undefined> => {
@@ -57,9 +61,23 @@ export const revokedOnMembers = async (cluster: Pick<Cluster, 'members'>): Promi
   return [...new Set(crls.flatMap(crl => [...crl]))].filter(hasMajority)
 }
 
+// Not a part of the local record. A drill revokes production's members, and production must not follow it.
+const crlCopy = ({ pki }: Cluster) => join(pki.directory, 'revoked-serials')
+const readCrlCopy = (cluster: Cluster) => textOf(crlCopy(cluster))?.match(/^([\dA-F]{2}){1,32}$/gm) ?? []
+
+/** Copies what the members refuse, and `added`, to an existing PKI directory. So it survives the loss of all members. */
+export const saveRevocations = async ({ cluster, options }: Run, added: string[] = []) => {
+  if (options.dryRun || !existsSync(join(cluster.pki.directory, LOCAL_RECORD))) return
+  const saved = readCrlCopy(cluster)
+  const all = new Set([...saved, ...(await revokedOnMembers(cluster)), ...added])
+  const known = new Set([...saved, ...revokedLocally(cluster)])
+  if ([...all].some(serial => !known.has(serial)))
+    replaceFile(crlCopy(cluster), `${[...all].sort().join('\n')}\n`, 0o600)
+}
+
 /**
  * A member's CRL only grows. It gets `revoked`, what a majority refuses, and the operator's revocations that have reached
- * any member. The first CRL of a cluster gets all of the operator's revocations.
+ * any member. The first CRL of a cluster gets all of the operator's revocations, and those of `saveRevocations`.
  */
 export const revocationList = async (host: Host, revoked: string[] = []): ReturnType<Resource> => {
   const { cluster } = host
@@ -72,7 +90,8 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
   const begun = revokedLocally(cluster).filter(
     serial => !crls.length || crls.some(crl => crl.includes(serial)),
   )
-  const all = [...new Set([...own, ...agreed, ...begun, ...revoked])].sort()
+  const saved = crls.length ? [] : readCrlCopy(cluster)
+  const all = [...new Set([...own, ...agreed, ...begun, ...saved, ...revoked])].sort()
   const change = await file(revokedFile, encodeCrl(all), { hideDiff: true, marker: CRL_DATE })(host)
   // A CRL is binary, and has only the serial number of each certificate.
   const asText = (serials: string[]) => serials.map(serial => `revoked serial number ${serial}\n`).join('')

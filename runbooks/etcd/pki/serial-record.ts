@@ -22,6 +22,7 @@ import {
   type Recorded,
   writeLocalRecord,
 } from './local-record.ts'
+import { saveRevocations } from './revocation.ts'
 import { wantedCas } from './trusted-cas.ts'
 
 // A lost machine cannot be asked for its certificates, and a copy of the PKI directory may be old. So every member
@@ -112,9 +113,10 @@ export const retiredCas = (cluster: Cluster): Recorded[] => {
  * `planned`: entries that a dry run has not written there.
  */
 export const recordCertificateSerials = async (
-  { cluster, hosts, options, ensure }: Run,
+  run: Run,
   { leaving = [] as Host[], planned = [] as Recorded[] } = {},
 ) => {
+  const { cluster, hosts, options, ensure } = run
   const cas = retiredCas(cluster)
   const all = mergeRecords([...(await readSerialRecord(cluster, leaving)), ...planned])
   const shared = all.filter(({ kind }) => kind !== 'member')
@@ -126,6 +128,7 @@ export const recordCertificateSerials = async (
     .filter(({ kind }) => kind === 'member')
     .map(one => (installed.has(`${one.name} ${one.serial}`) ? { ...one, isUnconfirmed: false } : one))
   if (!options.dryRun) writeLocalRecord(cluster, [...shared, ...signed, ...currentCas(cluster), ...cas])
+  await saveRevocations(run)
 
   await ensure('Record the serial numbers on every host', reachable(hosts), async host => {
     const path = certificateRecord[host.role]

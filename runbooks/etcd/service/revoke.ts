@@ -9,7 +9,13 @@ import {
   unownedCertificates,
 } from '../health/unowned-certificates.ts'
 import { ownersOf } from '../health/unowned-credentials.ts'
-import { restartIfStillConnected, revokeSerials, watchesMarker, withOpenWatches } from '../pki/revocation.ts'
+import {
+  restartIfStillConnected,
+  revokeSerials,
+  saveRevocations,
+  watchesMarker,
+  withOpenWatches,
+} from '../pki/revocation.ts'
 import { etcdService } from './restart.ts'
 
 /** Gives each of `hosts` its own marker file if it is `due`, and those of the members that this run leaves out. */
@@ -78,5 +84,6 @@ export async function revokeFormerMembers(
     run,
     dueForRevocation(former).filter(one => !agreed.some(({ serial }) => serial === one.serial)),
   )
+  await saveRevocations(run, serials)
   await revoke(run, 'Revoke the certificates of former machines', serials)
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { rmSync, writeFileSync } from 'node:fs'
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { allProblems, type Problem, type Problems } from '../../../../lib/errors/problem.ts'
@@ -79,6 +79,37 @@ test('one question covers the replacement of a machine and the revocation', asyn
   assert.equal(w.asked.length, 1)
   assert.match(w.asked[0]!, /certificates of the old etcd2 are revoked.*Add etcd2 now/)
 })
+
+for (const colleague of ['nothing', 'issued', 'revoked'])
+  test(`a revocation survives the loss of all members (by a colleague: ${colleague})`, async () => {
+    const { w, issue, serials, revoked } = await site(temporaryFolder())
+    const { directory } = w.cluster.pki
+    /** A colleague's work leaves no trace in this copy of pki/. */
+    const step = async (name: string, work: () => Promise<unknown>) => {
+      const mine = temporaryFolder()
+      cpSync(directory, mine, { recursive: true })
+      await work()
+      if (name !== colleague) return
+      rmSync(directory, { recursive: true })
+      cpSync(mine, directory, { recursive: true })
+    }
+    const rebuild = (...hosts: typeof w.cluster.members) => {
+      for (const host of hosts) {
+        w.wipe(host.name)
+        w.furnish(host, false)
+      }
+      return issue(...hosts.map(({ name }) => name))
+    }
+    const first = serials('etcd2')
+    await step('issued', () => issue('etcd2'))
+    const lost = [...first, ...serials('etcd2')].sort()
+    await rebuild(w.cluster.members[1]!)
+    await step('revoked', () => w.join())
+    if (colleague === 'revoked') await issue()
+
+    await rebuild(...w.cluster.members)
+    assert.deepEqual(['etcd1', 'etcd2', 'etcd3'].map(revoked), [lost, lost, lost])
+  })
 
 test('the question about the revocation comes before the first change', async () => {
   const { w } = await site(temporaryFolder())
