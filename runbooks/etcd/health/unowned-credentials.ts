@@ -32,7 +32,7 @@ import { isRevocable, type UnownedCertificate, unownedCertificates } from './uno
 
 const CLIENT_ACCESS = runbookCommand('13-client-access')
 const REVOKE_UNLISTED = runbookCommand('13-client-access', '--revoke-unlisted')
-const REVOKES = { member: runbookCommand('11-members'), 'load-balancer': runbookCommand('07-haproxy') }
+const REVOKES = { member: runbookCommand('11-members'), 'load-balancer': runbookCommand('all') }
 
 /** `etcd2 and etcd4` */
 export const ownersOf = (certificates: { name: string }[]): string =>
@@ -56,7 +56,7 @@ export const notRevocable = (certificates: UnownedCertificate[]): Problem[] => {
         kind: 'shared-certificate',
         next: [
           'put certificates with new keys into pki.from. This installs them, and revokes the old certificates:',
-          kind === 'member' ? revoke : runbookCommand('all'),
+          revoke,
         ],
       },
     )

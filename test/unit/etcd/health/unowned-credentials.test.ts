@@ -90,7 +90,7 @@ test('a removed load balancer is reported, but a renamed one is not', async () =
   w.demo.loadBalancers = [{ ...w.demo.loadBalancers[0]!, name: 'front' }]
   assert.equal(await found(w), '')
   w.demo.loadBalancers = []
-  assert.match(await found(w), /^fail .*old lb1 are not revoked.*07-haproxy/s)
+  assert.match(await found(w), /^fail .*old lb1 are not revoked.*all\.ts/s)
   await w.run(all)
   assert.equal(await found(w), '')
 })
