@@ -246,7 +246,8 @@ clusters:
       textfiles: /var/lib/prometheus/node-exporter
     # Group that may use etcdctl with the admin certificate on members. Default: root only.
     #adminGroup: etcd-admin
-    # Whether 00-preflight keeps the hosts’ names and addresses in a block in /etc/hosts.
-    hostsFile: true
-    # Domain appended to the names in /etc/hosts. Default: none.
+    # Block with the hosts’ names in /etc/hosts. It overrides DNS for all programs. false removes
+    # it. Default: no change.
+    #hostsFile: true
+    # Domain appended to the names in certificates and in /etc/hosts. Default: none.
     #domain: example.com

@@ -32,7 +32,7 @@ import {
 import { runbook } from './etcd/launcher/runbook.ts'
 import { firewallSettings } from './etcd/network/firewall/firewall.ts'
 import { hasHaproxy } from './etcd/network/haproxy.ts'
-import { hostname, hostsEntries, noHostsEntries } from './etcd/network/hostnames.ts'
+import { hostname, hostsEntries, leftoverHostsEntries, noHostsEntries } from './etcd/network/hostnames.ts'
 import { virtualIpInUse } from './etcd/network/virtual-ip.ts'
 import { firewallFiles, firewallService, noFirewall } from './etcd/service/firewall.ts'
 
@@ -69,7 +69,9 @@ export default runbook(
     // /etc/hosts comes first, so a machine can always resolve its own name.
     if (cluster.hostsFile) await ensure("Write the cluster's names to /etc/hosts", machines, hostsEntries)
     const withOldNames = cluster.hostsFile ? [] : await hostsWhere(machines, noHostsEntries)
-    await ensure("Remove the cluster's names from /etc/hosts", withOldNames, () => [noHostsEntries])
+    if (cluster.hostsFile === false)
+      await ensure("Remove the cluster's names from /etc/hosts", withOldNames, () => [noHostsEntries])
+    else await run.report(leftoverHostsEntries(withOldNames))
     const named = hosts.filter(host => host.hostname)
     await ensure('Set the host names', named, host => hostname(host.hostname!))
 

@@ -21,6 +21,7 @@ export const inventoryText = (lab: Lab, etcd: Release): string => {
     `# Made by \`npm run lab -- up\` for the lab "${lab.name}". That command overwrites this file.`,
     'clusters:',
     `  ${clusterOf(lab.name)}:`,
+    '    hostsFile: true # the lab has no DNS',
     '    members:',
     ...named('member'),
     ...(balancers.length ? ['    loadBalancers:', ...balancers] : []),

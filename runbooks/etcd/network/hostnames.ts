@@ -1,4 +1,5 @@
 import { isIP } from 'node:net'
+import { warning } from '../../../lib/errors/problem.ts'
 import { block, file } from '../../../lib/resources/files.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
@@ -26,6 +27,13 @@ const hostsBlock = (cluster: string, lines: string[]) =>
 
 /** /etc/hosts without the cluster's block. */
 export const noHostsEntries: Resource = host => hostsBlock(host.cluster.name, [])(host)
+
+/** These hosts have the block, although the inventory has no `hostsFile`. Other programs may need its names. */
+export const leftoverHostsEntries = (hosts: Host[]) =>
+  hosts.length > 0 &&
+  warning("The cluster's names in /etc/hosts are no longer updated", {
+    next: 'set hostsFile in the inventory: true updates them, false removes them',
+  })
 
 /** The cluster's names as a marked block in /etc/hosts: `address name.domain name` for every host (hosts(5)). */
 export const hostsEntries = ({ cluster }: Host): Resource[] => {

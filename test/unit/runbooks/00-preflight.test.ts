@@ -174,3 +174,11 @@ test('names and firewall rules are complete after a kill at any command', async 
   }
   await assertResumes(11, prepare, w => w.run(preflight))
 })
+
+test('without hostsFile, /etc/hosts gets no block, and an existing block stays with a warning', async () => {
+  const w = simulateServices(inventory(''))
+  const warns = () => JSON.stringify(w.events).includes('no longer updated')
+  assert.deepEqual([await w.run(preflight), warns()], [0, false])
+  w.write('etcd1', '/etc/hosts', '# BEGIN etcd-runbooks demo\n10.0.0.9 old\n# END etcd-runbooks demo\n')
+  assert.deepEqual([await w.run(preflight), warns()], [0, true])
+})

@@ -215,12 +215,13 @@ const cluster = section({
     example: 'etcd-admin',
   },
   hostsFile: {
-    about: 'Whether 00-preflight keeps the hosts’ names and addresses in a block in /etc/hosts.',
+    about:
+      'Block with the hosts’ names in /etc/hosts. It overrides DNS for all programs. false removes it. Default: no change.',
     type: boolean,
-    default: true,
+    example: true,
   },
   domain: {
-    about: 'Domain appended to the names in /etc/hosts. Default: none.',
+    about: 'Domain appended to the names in certificates and in /etc/hosts. Default: none.',
     type: domain,
     example: 'example.com',
   },

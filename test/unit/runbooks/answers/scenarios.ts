@@ -44,6 +44,7 @@ type More = {
 }
 
 const SETTINGS = {
+  hostsFile: true,
   'firewall.tool': 'ufw',
   'firewall.ssh': ['10.0.9.0/24'],
   'virtualAddress.address': '10.0.0.20',

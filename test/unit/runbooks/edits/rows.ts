@@ -284,6 +284,6 @@ export const ROWS: Row[] = [
   }),
   row('monitoring.textfiles', '/srv/metrics', { adds: /srv.metrics.etcd.prom/, removes: /node-exporter/ }),
   row('adminGroup', 'operators', { adds: /client.tls.key: 0640 root:operators/, leaves: /group operators/ }),
-  row('hostsFile', false, { removes: /etc.hosts: 10/ }),
+  row('hostsFile', false, { given: { hostsFile: true }, removes: /etc.hosts: 10/ }),
   row('domain', 'example.com', { adds: /etc.hosts: .*etcd1.example.com/ }),
 ]
