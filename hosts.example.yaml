@@ -220,7 +220,8 @@ clusters:
       # Addresses and networks that may connect to etcd and HAProxy, in addition to the cluster’s
       # hosts. Write [] for none. Default: all. Clients still need a certificate.
       #clients: [ 10.0.0.0/8, 192.0.2.7 ]
-      # For ufw: addresses and networks that may use ssh, in addition to this machine. Default: all.
+      # For ufw: addresses and networks that may use ssh, in addition to this machine. Default: as
+      # before.
       #ssh: [ 10.9.0.0/16 ]
     # Clients by name, each with its program (`patroni`, `apisix`, `kubernetes`), its writable key
     # prefixes, or a map of `write`, `read` and `all`. 13-client-access writes their certificates

@@ -23,7 +23,7 @@ const READERS = [
   /sort(?!.* (-\w*o|--output))/,
   /journalctl(?!.* --(vacuum|rotate|flush))/,
   /systemctl (-q )?(cat|show|is-active|is-enabled|get-default)|systemd-analyze calendar|systemd-sysctl --cat-config/,
-  /ip -o (addr show|neigh show|route get)|firewall-cmd --state|nft list|ufw show/,
+  /ip -o (addr show|neigh show|route get)|firewall-cmd --state|iptables -S|nft list|ufw show/,
   /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
   /restic version$/,
   /setpriv( --\S+)+ (true|test)/,

@@ -4,13 +4,14 @@ import { notice, type Problems, refused, warning } from '../../../../lib/errors/
 import { addressesOf, interfaceWith, listeners, sourceTowards } from '../../../../lib/resources/network.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { asWord } from '../../../../lib/steps/answers.ts'
-import { type Host, hostsWhere, onAll, reachable } from '../../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { linesOf, oneLine } from '../../../../lib/util/text.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { hostsOf, portsOf } from '../../inventory/cluster.ts'
 import { firewallDirectory } from '../../inventory/paths.ts'
 import { closedPorts } from '../../network/closed-ports.ts'
+import { installedRules } from '../../network/firewall/in-use.ts'
 import { hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 
 /** Checks that the host is the machine in the inventory, that its ports are free, and that it reaches the members. */
@@ -143,11 +144,16 @@ const isNew = async (host: Host) => (isMember(host) ? !host.hasData : !(await ha
 /** Only from and to new hosts: status checks the others. Managed firewall rules are verified when they are loaded. */
 const filteredPorts = async (member: Member) => {
   const { firewall, members, loadBalancers } = member.cluster
-  if (firewall.tool !== 'off') return
+  if (firewall.tool === 'ufw') return
   const others = member.hasData
     ? await hostsWhere(reachable([...members, ...loadBalancers]), isNew)
     : [...members, ...reachable(loadBalancers)]
-  const closed = await closedPorts(member, others)
+  // The managed table of nftables cannot open a port that another table blocks.
+  const guarded =
+    firewall.tool === 'off'
+      ? []
+      : await hostsWhere(others, async host => host.unreachable || installedRules(host))
+  const closed = await closedPorts(member, except(others, guarded))
   // A wrong name would look like a firewall.
   if ((await Promise.all(dnsProblems(member))).some(Boolean)) return
   // Otherwise one of the two members may be down.
@@ -203,7 +209,13 @@ const otherFirewalls = async (host: Host) => {
   const { tool } = host.cluster.firewall
   if (tool === 'off') return
   const active = await host.output(`! systemctl -q is-active firewalld || echo firewalld
-! grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || [ -e ${firewallDirectory}/.ufw-was-off ] || echo ufw`)
+! grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || [ -e ${firewallDirectory}/.ufw-was-off ] || echo ufw
+grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || ! iptables -S INPUT | grep -qx -e '-P INPUT DROP' || echo iptables`)
+  if (tool === 'ufw' && linesOf(active).includes('iptables'))
+    return refused('it has its own iptables rules', {
+      because: 'enabling ufw would open ports that they block, such as ssh',
+      next: "set firewall: nftables in the inventory, and allow the cluster's ports in your rules",
+    })
   const advice: Record<string, Advice> = {
     ufw: 'set firewall: ufw in the inventory',
     firewalld: [

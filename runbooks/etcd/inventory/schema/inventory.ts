@@ -97,7 +97,8 @@ const firewall = section({
     example: ['10.0.0.0/8', '192.0.2.7'],
   },
   ssh: {
-    about: 'For ufw: addresses and networks that may use ssh, in addition to this machine. Default: all.',
+    about:
+      'For ufw: addresses and networks that may use ssh, in addition to this machine. Default: as before.',
     type: list(network),
     default: [],
     example: ['10.9.0.0/16'],

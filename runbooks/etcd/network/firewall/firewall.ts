@@ -6,7 +6,7 @@ import { sh } from '../../../../lib/steps/script.ts'
 import { names } from '../../../../lib/util/text.ts'
 import { template } from '../../config/template.ts'
 import { firewallProgram, firewallRules } from '../../inventory/paths.ts'
-import { portsInUse } from './in-use.ts'
+import { hasOwnUfw, portsInUse } from './in-use.ts'
 import { firewallLosses } from './losses.ts'
 import { PRINT_SSH, sshPorts } from './open-ports.ts'
 import { ruleValues } from './rules.ts'
@@ -19,9 +19,17 @@ export const loadedRules: Resource = async host => {
   return { resource: 'firewall', how: `load the rules again: ${drift.split('\n')[0]}`, restarts: true }
 }
 
+/** The operator's own ufw rules decide who may use ssh. That also holds after ufw was off for a while. */
+const leavesSshAlone = async (host: Host) => {
+  const { tool, ssh } = host.cluster.firewall
+  if (tool !== 'ufw' || ssh.length) return false
+  return (await hasOwnUfw(host)) || (await host.text(firewallRules.ufw))?.includes('runbooks: ssh') === false
+}
+
 /** The loaded rules of this tool, and no rules of the other tool. */
 export const firewallSettings = async (host: Host, tool: 'nftables' | 'ufw'): Promise<Resource[]> => {
-  const ssh = sshPorts(host.cluster, await host.output(PRINT_SSH), host.ssh.port)
+  const sshd = sshPorts(host.cluster, await host.output(PRINT_SSH), host.ssh.port)
+  const ssh = (await leavesSshAlone(host)) ? sshd.map(port => ({ ...port, from: [] })) : sshd
   const ports = await portsInUse(host)
   const values = ruleValues(ssh, ports)
   const rules = file(

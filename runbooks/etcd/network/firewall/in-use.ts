@@ -5,7 +5,7 @@ import type { Run } from '../../../../lib/steps/run.ts'
 import { newAddress } from '../../cluster/identity.ts'
 import { oldPort } from '../../cluster/pending-ports.ts'
 import { inspect } from '../../cluster/state.ts'
-import { firewallRules } from '../../inventory/paths.ts'
+import { firewallDirectory, firewallRules } from '../../inventory/paths.ts'
 import { configuredPort } from '../haproxy.ts'
 import { type OpenPort, openPorts } from './open-ports.ts'
 
@@ -14,6 +14,13 @@ import { type OpenPort, openPorts } from './open-ports.ts'
 /** The managed rules of either tool. Empty without a managed firewall. */
 export const installedRules = async (host: Host): Promise<string> =>
   (await Promise.all(Object.values(firewallRules).map(host.text))).join('')
+
+/** Whether ufw is on, and these runbooks did not enable it. */
+export const hasOwnUfw = async (host: Host): Promise<boolean> => {
+  const paths = ['/etc/ufw/ufw.conf', `${firewallDirectory}/.ufw-was-off`]
+  const [settings = '', marker] = await Promise.all(paths.map(host.text))
+  return /^ENABLED=yes/m.test(settings) && marker === undefined
+}
 
 /** While a member moves, each member may still connect from its old network. */
 async function oldPeers(host: Host) {

@@ -26,8 +26,8 @@ const isWithin = (source: string, network: string) => {
 /** The sources that `rules`, of either tool, allow on a port, and that the new rules do not. */
 function lostSources(rules: string, { purpose, port, from }: OpenPort): string[] {
   if (!from) return []
-  // Without monitoring.from, the metrics port listens only on loopback.
-  if (!rules) return purpose === 'metrics' && !from.length ? [] : ['every unlisted address']
+  // Without monitoring.from, the metrics port listens only on loopback. ssh without a source keeps its own rules.
+  if (!rules) return ['metrics', 'ssh'].includes(purpose) && !from.length ? [] : ['every unlisted address']
   return linesOf(rules)
     .filter(line => new RegExp(`(port|allow) ${port}[ /]`).test(line) && /\b(accept|allow) /.test(line))
     .map(line => /(?:saddr|from) (\S+)/.exec(line)?.[1])

@@ -15,6 +15,7 @@ import { fsyncProblem } from '../../../../runbooks/etcd/health/preflight/disks.t
 import { networkProblems } from '../../../../runbooks/etcd/health/preflight/network.ts'
 import { oldResticOn } from '../../../../runbooks/etcd/health/preflight/packages.ts'
 import { installedEtcd } from '../../../../runbooks/etcd/install/release.ts'
+import { firewallSettings } from '../../../../runbooks/etcd/network/firewall/firewall.ts'
 import { installedRules } from '../../../../runbooks/etcd/network/firewall/in-use.ts'
 import { backendsDown } from '../../../../runbooks/etcd/network/haproxy.ts'
 import { fallbackAddress } from '../../../../runbooks/etcd/network/haproxy-config.ts'
@@ -82,6 +83,10 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   }),
   detectClients(member),
   installedRules(member),
+  firewallSettings(
+    like(member, { cluster: { ...member.cluster, firewall: { tool: 'ufw', ssh: [] } } }),
+    'ufw',
+  ),
   namesLostInAdoption(
     like(member, { unmanaged: { settings: { 'cert-file': '/etc/etcd/ssl/server/tls.crt' } } }),
   ),

@@ -105,11 +105,20 @@ test('filtered ports are refused in a new cluster, and a warning in an existing 
   const etcd3 = { files: { '/var/lib/etcd/etcd3.etcd/member': true } } as const
   assert.deepEqual(await brief({ etcd1: { prints }, etcd3 }), [`etcd1 warn: ${says}`])
   const firewall = { tool: 'nftables' as const, ssh: [] }
+  assert.deepEqual(await brief({ etcd1: { prints } }, cluster({ firewall })), [`etcd1 fail: ${says}`])
+  const etcd2 = { texts: { '/etc/etcd-runbooks/firewall.nft': 'tcp dport 2380 counter drop' } }
   assert.deepEqual(
-    await brief({ etcd1: { prints } }, cluster({ firewall })),
+    await brief({ etcd1: { prints }, etcd2 }, cluster({ firewall })),
     [],
-    'its own proof says who gets through',
+    'the run updates them',
   )
+})
+
+test('ufw is not enabled on top of iptables rules that drop by default', async () => {
+  const etcd1 = { prints: { 'iptables -S': 'iptables' } }
+  const findings = (tool: 'ufw' | 'nftables') => brief({ etcd1 }, cluster({ firewall: { tool, ssh: [] } }))
+  assert.deepEqual(await findings('ufw'), ['etcd1 fail: it has its own iptables rules'])
+  assert.deepEqual(await findings('nftables'), [])
 })
 
 test('open and closed ports answer, and a port without a route does not', async t => {

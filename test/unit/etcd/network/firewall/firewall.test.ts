@@ -58,6 +58,25 @@ test("both tools allow sshd's port, and the question warns about ufw", async () 
   assert.match(w.asked[1]!, /This enables ufw/)
 })
 
+test('a ufw that the operator enabled gets a rule for ssh only from firewall.ssh', async () => {
+  const w = running()
+  for (const enabled of ['yes', 'no']) {
+    w.write('etcd1', '/etc/ufw/ufw.conf', `ENABLED=${enabled}`)
+    await w.run(preflight, ETCD1, guarded('ufw'))
+    assert.doesNotMatch(w.rules('ufw') + JSON.stringify(w.events), /allow 22|port 22\b/)
+  }
+  await w.run(preflight, ETCD1, guarded('{ tool: ufw, ssh: [10.9.0.0/16] }'))
+  assert.match(w.rules('ufw')!, /from 10.9.0.0\/16 to any port 22 /)
+})
+
+test('a ufw that the runbooks enabled keeps its rule for ssh', async () => {
+  const w = running()
+  w.write('etcd1', '/etc/ufw/ufw.conf', 'ENABLED=yes')
+  w.write('etcd1', '/etc/etcd-runbooks/.ufw-was-off', '')
+  await w.run(preflight, ETCD1, guarded('ufw'))
+  assert.match(w.rules('ufw')!, /^allow 22\/tcp/m)
+})
+
 test('the metrics port opens only behind a rule', async () => {
   const w = running()
   const monitored = guarded('nftables', 'monitoring: { from: 10.0.0.5 }')
