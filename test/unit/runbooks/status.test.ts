@@ -60,7 +60,7 @@ const output = async (hosts: Hosts, ...words: string[]) => {
   return text()
 }
 
-test('a healthy cluster shows a table, its warnings and a summary', async () => {
+test('a cluster with a warning shows a table and a summary, and is not called healthy', async () => {
   assert.equal(
     await output({}),
     `
@@ -72,7 +72,7 @@ Status
   ! There is no good backup yet
       zx runbooks/08-backup.ts --now
 
-Healthy: 3 of 3 members serve. The cluster tolerates 1 failure.
+1 warning, nothing urgent: 3 of 3 members serve. The cluster tolerates 1 failure.
 `,
   )
 })
