@@ -83,3 +83,16 @@ test('no two files define the same shell function: the later would silently take
     [],
   )
 })
+
+test('the guide has each name that etcd/index.ts exports', async () => {
+  const guide = readFileSync(`${ROOT}docs/own-runbook.md`, 'utf8')
+  const code = guide
+    .match(/(`+).+?\1/gs)!
+    .join(' ')
+    .match(/\w+/g)!
+  const names = Object.keys(await import('../../../runbooks/etcd/index.ts'))
+  assert.deepEqual(
+    names.filter(name => !code.includes(name)),
+    [],
+  )
+})
