@@ -13,40 +13,28 @@
 //   /etc/needrestart/conf.d/etcd-runbooks-haproxy.conf          optional: keeps an update of packages from restarting it
 //   /etc/keepalived/keepalived.conf                             from templates/keepalived.conf
 
-import { notice, runbookCommand } from '../lib/errors/problem.ts'
-import { file, MANAGED } from '../lib/resources/files.ts'
-import { osPackage } from '../lib/resources/packages.ts'
-import { running } from '../lib/resources/systemd.ts'
-import { compare, type Drift } from '../lib/steps/ensure.ts'
-import { type Host, onAll, reachable } from '../lib/steps/host.ts'
-import type { Service } from '../lib/steps/rolling-restart.ts'
-import type { Run } from '../lib/steps/run.ts'
-import { sh } from '../lib/steps/script.ts'
-import { waitFor } from '../lib/steps/wait.ts'
+import type { Host, Run, Service } from '../lib/index.ts'
+import { file, notice, osPackage, reachable, runbookCommand, running, sh, waitFor } from '../lib/index.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
-import { noAutomaticRestart } from './etcd/config/needrestart.ts'
+import { needrestartOverride } from './etcd/config/needrestart.ts'
 import { template } from './etcd/config/template.ts'
-import { isRevocable } from './etcd/health/unowned-certificates.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains } from './etcd/network/drain.ts'
 import { backendsDown, runsHaproxy } from './etcd/network/haproxy.ts'
 import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
-import { confirmChangedEndpoint, wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
-import { haproxyLosses, otherProxies, otherVirtualIps } from './etcd/network/other-services.ts'
+import { confirmChangedEndpoint } from './etcd/network/old-endpoints.ts'
+import { haproxyLosses } from './etcd/network/other-services.ts'
 import { standbyFirst } from './etcd/network/virtual-ip.ts'
 import { readProvidedCertificates } from './etcd/pki/provided.ts'
-import { wouldBreakHaproxy } from './etcd/service/pending-endpoints.ts'
 import {
   checkLoadBalancers,
-  portWithoutFirewall,
-  retryDuringStartup,
   testLoadBalancers,
-  wouldEndOtherServices,
-  wouldInstallHaproxy,
+  waitForMajorityOfBackends,
 } from './tasks/07-haproxy/checks.ts'
-import { keepalivedSettings, removeKeepalived, setUpKeepalived } from './tasks/07-haproxy/keepalived.ts'
-import { formerLoadBalancers, revokeRemovedLoadBalancers } from './tasks/07-haproxy/revoke.ts'
+import { guardsFor, sharedServiceChecks } from './tasks/07-haproxy/guards.ts'
+import { removeKeepalived, setUpKeepalived } from './tasks/07-haproxy/keepalived.ts'
+import { revokeRemovedLoadBalancers } from './tasks/07-haproxy/revoke.ts'
 
 export default runbook(
   import.meta,
@@ -61,73 +49,68 @@ export default runbook(
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
     next: runbookCommand('08-backup'),
-    guardWhenIncluded: run => [
-      wouldMoveEndpoint(run),
-      wouldInstallHaproxy(run),
-      wouldEndOtherServices(run, driftOfSharedServices),
-    ],
-    guardWhenRunDirectly: run => [wouldBreakHaproxy(run), portWithoutFirewall(run)],
-    issuesOrRevokesCertificates: async run => (await formerLoadBalancers(run)).some(isRevocable),
-    // Health checks verify the names in provided certificates.
     prepare: cluster => readProvidedCertificates(cluster),
+    ...guardsFor(haproxySettings),
   },
   async run => {
-    const { cluster, check, ensure, rolling, report } = run
-    const hosts = reachable(run.loadBalancers)
-    if (!cluster.loadBalancers.length) {
-      await report(notice('the inventory has no loadBalancers, so clients connect to the members'))
-      await revokeRemovedLoadBalancers(run)
-      return run.atEnd(updateClientCredentials)
-    }
-    if (!hosts.length) return report(notice('no load balancer is within --limit'))
-
-    await checkLoadBalancers(run, hosts)
-    await confirmChangedEndpoint(run)
-
-    // 1. Install and configure HAProxy. A running HAProxy is reloaded, on one load balancer at a time.
-    await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', 'haproxy.service')])
-    await rolling('Configure HAProxy', hosts, haproxySettings, haproxyService)
-    await ensure('Start HAProxy', hosts, () => [
-      running('haproxy.service', sh`systemctl enable --now haproxy.service --no-block`),
-    ])
-    // A killed restart may have left a member without new connections.
-    await endDrains(run)
-    await check(
-      'Check that HAProxy sees a majority of members',
-      retryDuringStartup(run, () => hosts.map(backendsDown)),
-    )
-
-    // 2. Set up the virtual IP, or remove it. The commands are in tasks/07-haproxy/keepalived.ts.
-    if (cluster.virtualAddress) await setUpKeepalived(run, hosts, cluster.virtualAddress.address)
-    else await removeKeepalived(run, hosts)
-
-    // 3. Read through each load balancer. Then revoke the load balancers that the inventory no longer lists.
-    await testLoadBalancers(run, hosts)
+    await setUpLoadBalancers(run)
+    // A load balancer that has left the inventory still has a certificate, which must stop working.
     await revokeRemovedLoadBalancers(run)
-    run.atEnd(updateClientCredentials)
   },
 )
 
-/** HAProxy's files. They include keepalived's check, because a check of an old port would move the virtual IP. */
+export async function setUpLoadBalancers(run: Run) {
+  const { cluster, ensure, rolling, report } = run
+  const hosts = reachable(run.loadBalancers)
+  // The clients' folders in pki/ list the load balancers, so they may change too.
+  run.atEnd(updateClientCredentials)
+  if (!cluster.loadBalancers.length)
+    return report(notice('the inventory has no loadBalancers, so clients connect to the members'))
+  if (!hosts.length) return report(notice('no load balancer is within --limit'))
+
+  await checkLoadBalancers(run, hosts)
+  await confirmChangedEndpoint(run) // asks if clients would lose a port or an address
+
+  // 1. Install and configure HAProxy. A running HAProxy is reloaded, on one load balancer at a time.
+  await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', 'haproxy.service')])
+  await rolling('Configure HAProxy', hosts, haproxySettings, haproxyService)
+  await ensure('Start HAProxy', hosts, () => [
+    running('haproxy.service', sh`systemctl enable --now haproxy.service --no-block`),
+  ])
+  // A rolling restart of etcd drains each member in HAProxy. A killed run may have left a member drained.
+  await endDrains(run)
+  await waitForMajorityOfBackends(run, hosts)
+
+  // 2. Set up the virtual IP, or remove it. The commands are in tasks/07-haproxy/keepalived.ts.
+  if (cluster.virtualAddress) await setUpKeepalived(run, hosts, cluster.virtualAddress.address)
+  else await removeKeepalived(run, hosts)
+
+  // 3. Read a key through each load balancer.
+  await testLoadBalancers(run, hosts)
+}
+
+/** /etc/haproxy/haproxy.cfg, and a drop-in for the unit of the package. */
 export async function haproxySettings(host: Host) {
   const { virtualAddress, haproxy } = host.cluster
   const [dropIn, config] = await Promise.all([dropInValues(host), haproxyValues(host)])
   return [
-    file(paths.haproxyDropIn, template('haproxy.service.d/etcd-runbooks.conf', dropIn)),
-    noAutomaticRestart('haproxy'),
+    file(paths.haproxyDropIn, template('haproxy.service.d/etcd-runbooks.conf', dropIn), { mode: '0644' }),
+    needrestartOverride('haproxy'),
+    // keepalived's check changes together with HAProxy, because a check of an old port would move the virtual IP.
     ...(virtualAddress
       ? [file(paths.keepalivedCheckScript, template('etcd-balancer.sh', haproxy), { mode: '0755' })]
       : []),
-    file('/etc/haproxy/haproxy.cfg', template('haproxy.cfg', config), {
+    file(paths.haproxyConfig, template('haproxy.cfg', config), {
+      mode: '0644',
       restartsIfChanged: true,
       checkedBy: 'haproxy -c -f',
-      fromPackage: 'haproxy',
-      lossesOf: haproxyLosses,
+      fromPackage: 'haproxy', // the package's example file may be replaced
+      lossesOf: haproxyLosses, // the run asks before it removes a listener
     }),
   ]
 }
 
-/** After a reload, open connections stay with the old worker until they close. */
+/** How `rolling` applies a change. After a reload, open connections stay with the old worker until they close. */
 export const haproxyService: Service = {
   verb: 'Reload HAProxy on',
   unit: 'haproxy.service',
@@ -138,26 +121,11 @@ export const haproxyService: Service = {
   restart: () => sh`
     save_worker_pids haproxy.service
     systemctl reload-or-restart haproxy.service || haproxy_failed haproxy.service
-    wait_for_new_worker haproxy.service /etc/haproxy/haproxy.cfg
+    wait_for_new_worker haproxy.service ${paths.haproxyConfig}
     wait_ready haproxy.service`,
+  // The change is rolled back if HAProxy still sees no majority of the members after a while.
   unavailable: host => waitFor(host.cluster, () => backendsDown(host)),
 }
 
-/** The changes to a HAProxy or keepalived that is unmanaged, or that serves more than etcd. For checks at the start of a run. */
-export async function driftOfSharedServices(host: Host): Promise<Drift> {
-  const [haproxy, keepalived] = await Promise.all([
-    host.text(paths.haproxyConfig),
-    host.cluster.virtualAddress && host.text(paths.keepalivedConfig),
-  ])
-  const sharesHaproxy = haproxy && (!haproxy.includes(MANAGED) || otherProxies(haproxy).length > 0)
-  const resources = [
-    ...(sharesHaproxy ? await haproxySettings(host) : []),
-    ...(otherVirtualIps(keepalived).length ? await keepalivedSettings(host) : []),
-  ]
-  return { host, changes: await compare(host, resources) }
-}
-
-/** Asks before the members change. Afterwards, HAProxy may need its new file to serve them. */
-export async function confirmLostServices({ loadBalancers, losses }: Run) {
-  await losses.confirm(await onAll(reachable(loadBalancers), driftOfSharedServices))
-}
+// For other runbooks, which check early whether this HAProxy also serves another program.
+export const { driftOfSharedServices, confirmLostServices } = sharedServiceChecks(haproxySettings)

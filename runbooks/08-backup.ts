@@ -6,9 +6,10 @@
 // The backup program does both with the admin certificate, and then removes old snapshots.
 //
 // To schedule it, on each member:
-//   1. Create the backup directory, and install the program.
-//   2. Write the service and the timer. Run `systemctl daemon-reload` and `systemctl enable --now etcd-backup.timer`.
-//   3. Take the first backup: `systemctl start etcd-backup`.
+//   1. Create the backup directory, and install the program, the service and the timer.
+//      Run `systemctl daemon-reload` and `systemctl enable --now etcd-backup.timer`.
+//   2. Take the first backup: `systemctl start etcd-backup`.
+//   3. Copy the backups to another place: see docs/restic.md.
 //
 // The result, all owned by root, for the cluster demo:
 //   /var/backups/etcd/demo/                    0700: the snapshots, each with a manifest in JSON
@@ -17,36 +18,38 @@
 //   /etc/systemd/system/etcd-backup.timer      from templates/etcd-backup.timer
 
 import { dirname } from 'node:path'
-import { runbookCommand } from '../lib/errors/problem.ts'
-import { directory } from '../lib/resources/directories.ts'
-import { file } from '../lib/resources/files.ts'
-import { serviceFile } from '../lib/resources/namespaces.ts'
-import { running } from '../lib/resources/systemd.ts'
-import { hostsWhere } from '../lib/steps/host.ts'
-import { sh } from '../lib/steps/script.ts'
-import { Secret } from '../lib/util/secret.ts'
+import type { Host, KernelFeatures, Run } from '../lib/index.ts'
+import {
+  directory,
+  file,
+  hostsWhere,
+  runbookCommand,
+  running,
+  Secret,
+  serviceFile,
+  sh,
+  UNITS,
+} from '../lib/index.ts'
 import { hasBackup } from './etcd/backup/manifest.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
-import { credentialFiles } from './etcd/backup/restic/service.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
 import {
   backupProgramValues,
   backupServiceValues,
   backupTimerValues,
-  noOldMetrics,
+  removalOfOldMetrics,
 } from './etcd/backup/service.ts'
 import { requiredFreeSpace } from './etcd/backup/space.ts'
+import { withBackupDisk } from './etcd/cluster/mounts.ts'
 import { template } from './etcd/config/template.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { managedDirectory } from './etcd/inventory/managed-directory.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { readProvidedCertificates } from './etcd/pki/provided.ts'
-import { wouldBreakPrograms } from './etcd/service/pending-endpoints.ts'
-import { checkBackups, formerDirectory } from './tasks/08-backup/checks.ts'
-import { backUpDespiteGuards } from './tasks/08-backup/emergency.ts'
-import { SKIPPED_GUARDS } from './tasks/08-backup/guards.ts'
-import { copyElsewhere, removeCopyService } from './tasks/08-backup/restic.ts'
+import { checkLocalFiles, checkPrerequisites } from './tasks/08-backup/checks.ts'
+import { backUpIfGuardsRefuse } from './tasks/08-backup/emergency.ts'
+import { guards } from './tasks/08-backup/guards.ts'
+import { updateResticCopies } from './tasks/08-backup/restic.ts'
 
 export default runbook(
   import.meta,
@@ -62,65 +65,90 @@ export default runbook(
       'systemctl list-timers etcd-backup.timer',
     ],
     next: ({ own }) => [runbookCommand('status'), !own.has('now') && runbookCommand('08-backup', '--now')],
-    exceptions: SKIPPED_GUARDS,
-    guardWhenIncluded: formerDirectory,
-    guardWhenRunDirectly: wouldBreakPrograms,
-    prepare: cluster => {
-      // Provided certificates decide which address the backup program connects to.
-      readProvidedCertificates(cluster)
-      if (cluster.backup.elsewhere) credentialFiles(cluster.backup.elsewhere)
-    },
+    prepare: checkLocalFiles,
+    ...guards,
   },
-  async (run, { newerThanFile }: { newerThanFile?: string } = {}) => {
-    const { cluster, options, ensure } = run
-
-    // A backup must also work in an emergency, when the rest of this runbook would be refused.
-    if (options.own.has('now') && (await backUpDespiteGuards(run))) return
-    const members = await checkBackups(run)
-
-    // 1. Install the program.
-    await ensure('Install the backup program', members, async member => {
-      const values = backupProgramValues(cluster, member, await requiredFreeSpace(member))
-      const text = template('etcd-backup.sh', values)
-      return [
-        directory(paths.backupDirectory(cluster), { mode: '0700' }),
-        managedDirectory(cluster.install.directory),
-        directory(dirname(paths.backupScript(cluster))),
-        ...(await noOldMetrics(member)),
-        // Only root may read the program, because backup.copy can hold a password.
-        // The diff stays visible: redact.ts hides the line with that setting.
-        file(paths.backupScript(cluster), cluster.backup.copy ? new Secret(text) : text, {
-          mode: '0700',
-          hideDiff: false,
-        }),
-      ]
-    })
-
-    // 2. Schedule it.
-    await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, member => [
-      serviceFile('/etc/systemd/system/etcd-backup.service', kernel =>
-        template('etcd-backup.service', { ...backupServiceValues(cluster, member), ...kernel }),
-      ),
-      file(
-        '/etc/systemd/system/etcd-backup.timer',
-        template('etcd-backup.timer', backupTimerValues(cluster)),
-      ),
-      running('etcd-backup.timer', sh`systemctl enable --now etcd-backup.timer --no-block`),
-    ])
-
-    // 3. Take the first backup, to prove that the program works. --now also fetches a backup to this machine.
-    if (!members.length) return
-    const isFirst = !(await hostsWhere(members, member => hasBackup(member, newerThanFile))).length
-    if (isFirst || options.own.has('now')) await reportDiagnosis(run)
-    const savedOn = options.own.has('now') ? await backUpAndFetch(run, members) : undefined
-    if (isFirst && !savedOn) await takeBackup(run, members)
-
-    // 4. With backup.elsewhere, copy the backups and pki/ to restic. A broken repository cannot prevent step 3.
-    if (cluster.backup.elsewhere) await copyElsewhere(run, members, cluster.backup.elsewhere, savedOn)
-    else await removeCopyService(run)
-    if (options.own.has('now')) await backUpPki(run, { alsoIfLostInRestic: true })
-    else run.atEnd(backUpPki)
+  async run => {
+    if (run.options.own.has('now')) await backUpNow(run)
+    else await scheduleBackups(run)
   },
 )
 
-export { formerDirectory }
+// ---- The schedule ----
+
+async function scheduleBackups(run: Run<'now'>) {
+  const members = await withBackupDisk(run.members) // leaves out a member whose backup disk is not mounted
+  await checkPrerequisites(run, members)
+  if (!members.length) return
+
+  // 1. Install the program and its timer.
+  await installProgramAndTimer(run, members)
+
+  // 2. Take the first backup with `systemctl start etcd-backup`, to prove that the program works.
+  const withBackup = await hostsWhere(members, member => hasBackup(member))
+  if (!withBackup.length) {
+    await reportDiagnosis(run) // warns if a member is unhealthy
+    await takeBackup(run, members)
+  }
+
+  // 3. With backup.elsewhere, copy the backups and pki/ to restic. A broken repository cannot prevent step 2.
+  await updateResticCopies(run, members)
+  run.atEnd(backUpPki)
+}
+
+async function installProgramAndTimer({ cluster, ensure }: Run, members: Host[]) {
+  await ensure('Install the backup program', members, backupProgram)
+  await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, backupTimer)
+}
+
+/** The program saves a snapshot, test-restores it, and removes old snapshots. */
+async function backupProgram(member: Host) {
+  const { cluster } = member
+  const program = paths.backupScript(cluster) // /opt/etcd/libexec/etcd-backup
+  const text = template(
+    'etcd-backup.sh',
+    backupProgramValues(cluster, member, await requiredFreeSpace(member)),
+  )
+  return [
+    directory(paths.backupDirectory(cluster), { mode: '0700' }), // /var/backups/etcd/demo
+    managedDirectory(cluster.install.directory),
+    directory(dirname(program)),
+    ...(await removalOfOldMetrics(member)),
+    // Only root may read the program, because backup.copy can hold a password. A diff shows all other lines.
+    file(program, cluster.backup.copy ? new Secret(text) : text, { mode: '0700', hideDiff: false }),
+  ]
+}
+
+/** The service and the timer, in /etc/systemd/system. backup.schedule is hourly by default. */
+function backupTimer(member: Host) {
+  const { cluster } = member
+  // The sandbox in the service depends on what the host's kernel allows.
+  const service = (kernel: KernelFeatures) =>
+    template('etcd-backup.service', { ...backupServiceValues(cluster, member), ...kernel })
+  const timer = template('etcd-backup.timer', backupTimerValues(cluster))
+  return [
+    serviceFile(UNITS + paths.backupService, service, { mode: '0644' }),
+    file(UNITS + paths.backupTimer, timer, { mode: '0644' }),
+    running('etcd-backup.timer', sh`systemctl enable --now etcd-backup.timer --no-block`),
+  ]
+}
+
+// ---- With --now ----
+
+async function backUpNow(run: Run<'now'>) {
+  // If the cluster is in no state for changes, the installed program takes the backup.
+  const isDone = await backUpIfGuardsRefuse(run)
+  if (isDone) return
+
+  const members = await withBackupDisk(run.members)
+  await checkPrerequisites(run, members)
+  if (!members.length) return
+  await installProgramAndTimer(run, members)
+
+  await reportDiagnosis(run)
+  const savedOn = await backUpAndFetch(run, members)
+  await updateResticCopies(run, members, savedOn)
+  await backUpPki(run, { alsoIfLostInRestic: true })
+}
+
+export { formerDirectory } from './tasks/08-backup/checks.ts'

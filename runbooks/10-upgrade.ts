@@ -2,14 +2,14 @@ import { notice, refused, runbookCommand, warning } from '../lib/errors/problem.
 import { showDrift } from '../lib/steps/ensure.ts'
 import { except, type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
-import type { Run } from '../lib/steps/run.ts'
+import { partOf, type Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { names } from '../lib/util/text.ts'
 import install from './01-install.ts'
 import { memberSettings } from './04-cluster.ts'
 import { etcdctls } from './06-tls.ts'
-import haproxy from './07-haproxy.ts'
+import haproxy, { setUpLoadBalancers } from './07-haproxy.ts'
 import backup from './08-backup.ts'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
 import { takeBackup } from './etcd/backup/save.ts'
@@ -131,7 +131,7 @@ export default runbook(
     await report(remainingWork(await inspect(cluster)))
 
     // The new health check of HAProxy may work only with the new version.
-    if (!options.own.has('canary')) await include(haproxy)
+    if (!options.own.has('canary')) await include(partOf(haproxy, setUpLoadBalancers))
     run.atEnd(updateClientCredentials)
   },
 )

@@ -10,17 +10,17 @@
 import { notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { noFile } from '../lib/resources/files.ts'
 import { except, type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
-import type { Run } from '../lib/steps/run.ts'
+import { partOf, type Run } from '../lib/steps/run.ts'
 import { recheck, waitFor } from '../lib/steps/wait.ts'
 import { names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
-import datadir from './03-datadir.ts'
+import datadir, { createDataDirectories } from './03-datadir.ts'
 import settings, { memberSettings } from './04-cluster.ts'
 import pki from './05-pki.ts'
-import tls from './06-tls.ts'
-import haproxy from './07-haproxy.ts'
+import tls, { installWrapperAndTest } from './06-tls.ts'
+import haproxy, { setUpLoadBalancers } from './07-haproxy.ts'
 import backup from './08-backup.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { membersThatLeft, revokedLoadBalancers, whoLeft } from './etcd/cluster/former-members.ts'
@@ -169,7 +169,7 @@ export default runbook(
     const hasOldRules = await keepsOldRules(run)
     await include(install)
     await include(unit)
-    await include(datadir, { membersWillJoin: true })
+    await include(partOf(datadir, createDataDirectories))
     await include(pki, undefined, await hostsBeforeJoins(run, joining))
     if (stillMembers.length) await recordCertificateSerials(run, { leaving: stillMembers })
 
@@ -196,8 +196,8 @@ export default runbook(
       await include(pki)
       await revokeCertificates(run, retired)
     }
-    await include(tls, { skipsMigration: true })
-    await include(haproxy)
+    await include(partOf(tls, installWrapperAndTest))
+    await include(partOf(haproxy, setUpLoadBalancers))
     await include(backup)
     // The firewall needed its rules for the old address of a moved member until now.
     if (hasOldRules) await include(preflight)
@@ -248,7 +248,7 @@ async function replaceMembers(run: Run, hosts: Host[]) {
   // 3. Repair the machine.
   await include(install, undefined, hosts)
   await include(unit, undefined, hosts)
-  await include(datadir, { membersWillJoin: true }, hosts)
+  await include(partOf(datadir, createDataDirectories), undefined, hosts)
   if (issuesCertificates) {
     await include(pki, undefined, hosts)
     await recordCertificateSerials(run)

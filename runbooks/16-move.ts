@@ -1,18 +1,20 @@
 import { type Advice, paste } from '../lib/errors/advice.ts'
 import { notice, refused, runbookCommand } from '../lib/errors/problem.ts'
 import { file, MANAGED, noFile } from '../lib/resources/files.ts'
-import { type Cluster, type Host, reachable } from '../lib/steps/host.ts'
-import type { Run } from '../lib/steps/run.ts'
+import { type Cluster, type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
+import { partOf, type Run } from '../lib/steps/run.ts'
 import { recheck } from '../lib/steps/wait.ts'
 import { command } from '../lib/util/quote.ts'
 import { listed, names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit, { etcdUnit } from './02-unit.ts'
-import datadir from './03-datadir.ts'
+import datadir, { createDataDirectories } from './03-datadir.ts'
 import pki from './05-pki.ts'
 import backup from './08-backup.ts'
 import { addMembers, confirmJoins } from './11-members.ts'
+import { hasBackup } from './etcd/backup/manifest.ts'
+import { takeBackup } from './etcd/backup/save.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
 import { markAsLeft, revokedHosts } from './etcd/cluster/former-members.ts'
 import { markerOf, timestampFor } from './etcd/cluster/marker.ts'
@@ -88,7 +90,7 @@ export default runbook(
     await include(preflight)
     await include(install)
     await include(unit)
-    await include(datadir, { membersWillJoin: true })
+    await include(partOf(datadir, createDataDirectories))
     await include(pki)
 
     const state = await inspect(cluster)
@@ -102,8 +104,7 @@ export default runbook(
     // 02-unit has left this out. The flags fix the choice of http or https, so they wait for the check of the old cluster.
     if (cluster.etcd.style === 'flags') await ensure('Write the unit of the new members', members, firstUnit)
     await addMembers(run, joining)
-    // The backups of an undone move lack the writes since then.
-    await include(backup, { newerThanFile: paths.moveMarker })
+    await setUpBackups(run)
     run.suggest(nextSteps(cluster))
   },
 )
@@ -194,4 +195,12 @@ function nextSteps({ members, etcd, oldClusterUrl }: Cluster): Advice {
     'Until then, this undoes the move:',
     runbookCommand('16-move', '--from', oldClusterUrl, '--back'),
   ]
+}
+
+/** 08-backup takes a first backup only if there is none. The backups of an undone move lack the writes since then. */
+export async function setUpBackups(run: Run) {
+  const [earlier] = await hostsWhere(run.members, member => hasBackup(member))
+  await run.include(backup)
+  const [current] = await hostsWhere(run.members, member => hasBackup(member, paths.moveMarker))
+  if (earlier && !current) await takeBackup(run, run.members)
 }

@@ -7,6 +7,7 @@ import { type Cluster, type Host, hostsWhere, lastLines, onAll, reachable } from
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { listed, names } from '../lib/util/text.ts'
+import { parentDirectory } from './03-datadir.ts'
 import {
   type Backup,
   describeContent,
@@ -118,7 +119,7 @@ export default runbook(
     }
 
     const managed = (await inspectMembers(members)).filter(member => member.hasManagedUnit)
-    await giveDataParentsToRoot(run, managed)
+    await giveDataParentsToRoot(run, managed, parentDirectory)
     const marker: Marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp }
     const mark = (host: Host) => host.change`${writeJson(markerFile(host), marker)}`
     await change('Write the marker files', machines, mark)

@@ -1,9 +1,10 @@
 import { notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { type Cluster, onAll } from '../lib/steps/host.ts'
+import { partOf } from '../lib/steps/run.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
-import datadir from './03-datadir.ts'
+import datadir, { createDataDirectories } from './03-datadir.ts'
 import startCluster from './04-cluster.ts'
 import pki from './05-pki.ts'
 import tls from './06-tls.ts'
@@ -88,7 +89,7 @@ export default runbook(
     await include(install)
     await include(unit)
     // With --new-cluster, 04-cluster asks about lost data.
-    await include(datadir, { membersWillJoin: options.own.has('new-cluster') })
+    await include(options.own.has('new-cluster') ? partOf(datadir, createDataDirectories) : datadir)
     // Certificates come before the first start, so no plaintext port ever opens.
     await include(pki)
     const oldAddresses = await addressesInUse(cluster)

@@ -20,6 +20,8 @@ export const trackProgress = (emit: Emit, dryRun = false) => {
   /** Milliseconds, without the time that the operator took to answer. */
   const clock = () => performance.now() - waitedMs
 
+  const started = (name: string) => [...counts.keys()].find(one => one.name === name)
+
   const endSection = () => {
     if (!shown) return
     const { changed, ok } = counts.get(shown)!
@@ -47,6 +49,7 @@ export const trackProgress = (emit: Emit, dryRun = false) => {
     startSection,
     endSection,
     failedStep: () => failedStep,
+    hasStarted: ({ name }: Pick<Heading, 'name'>): boolean => started(name) !== undefined,
     /** Whether the running runbook has changed anything. */
     hasChanged: (): boolean => totals.changed > stack.at(-1)!.changedBefore,
     /** Whether the steps of this runbook, such as `05-pki`, have changed anything in this run. */
@@ -54,7 +57,8 @@ export const trackProgress = (emit: Emit, dryRun = false) => {
       [...counts].some(([one, { changed }]) => one.name === name && changed > 0),
 
     /** The steps of `work` belong to this runbook. */
-    inRunbook: async (runbook: Heading, work: () => Promise<void>): Promise<void> => {
+    inRunbook: async (part: Heading, work: () => Promise<void>): Promise<void> => {
+      const runbook = started(part.name) ?? part
       if (!counts.has(runbook)) counts.set(runbook, { steps: 0, changed: 0, ok: 0 })
       stack.push({ runbook, changedBefore: totals.changed })
       await work().finally(() => stack.pop())

@@ -16,11 +16,11 @@ export type Flags = Record<string, string>
 /**
  * The steps from http to TLS. A member can connect to peers that are one step behind.
  * - `plain`: http only.
- * - `both`: certificates are loaded, and clients can use http or https. Peers use http.
- * - `peer`: peers use https.
+ * - `1-client-tls`: certificates are loaded, and clients can use http or https. Peers use http.
+ * - `2-peer-tls`: peers use https.
  * - `tls`: https only.
  */
-export const TLS_PHASES = ['plain', 'both', 'peer', 'tls'] as const
+export const TLS_PHASES = ['plain', '1-client-tls', '2-peer-tls', 'tls'] as const
 export type TlsPhase = (typeof TLS_PHASES)[number]
 
 /** The schemes that the client port accepts. */
@@ -30,7 +30,7 @@ const clientSchemes = (phase: TlsPhase): Scheme[] =>
 export const clientScheme = (phase: TlsPhase): Scheme => (phase === 'plain' ? 'http' : 'https')
 /** The scheme of the peer URL. */
 export const peerScheme = (phase: TlsPhase): Scheme =>
-  phase === 'peer' || phase === 'tls' ? 'https' : 'http'
+  phase === '2-peer-tls' || phase === 'tls' ? 'https' : 'http'
 
 const schemes = (urls = ''): string => [...new Set(urls.match(/\b\w+(?=:\/\/)/g))].sort().join()
 
@@ -74,7 +74,7 @@ export type SettingsInput = {
 }
 
 /** The values of templates/etcd.yaml. */
-const templateValues = ({ cluster, member, phase, joining }: SettingsInput) => {
+export const settingsValues = ({ cluster, member, phase, joining }: SettingsInput) => {
   const { config, version, token, walBase, clientPort, peerPort, metricsPort } = cluster.etcd
   const clientAddresses = withLoopback(bindable(member.address))
   const metricsAddresses = cluster.monitoring.from.length ? clientAddresses : ['127.0.0.1']
@@ -108,10 +108,12 @@ const templateValues = ({ cluster, member, phase, joining }: SettingsInput) => {
 /** Consecutive keys of etcd.yaml, and the lines of the comment above them. */
 type Group = { comment: string[]; values: Settings }
 
-/** Fills and parses the template. The JSON of its values is the key of the cache. */
-const defaultGroups = memoize((values): Group[] => {
+/** The JSON of the values is the key of the cache. */
+const filledTemplate = memoize(values => template('etcd.yaml', JSON.parse(values)))
+
+const groupsIn = memoize((text): Group[] => {
   const { isMap, parseDocument } = yaml()
-  const document = parseDocument(template('etcd.yaml', JSON.parse(values)), { version: '1.1' })
+  const document = parseDocument(text, { version: '1.1' })
   if (document.errors.length || !isMap(document.contents))
     throw failed('runbooks/templates/etcd.yaml does not result in a YAML mapping', {
       output: document.errors[0]?.message,
@@ -135,14 +137,17 @@ const TLS_SECTIONS = ['client-transport-security', 'peer-transport-security']
  * A key of the template keeps its place. Other keys come last.
  * @throws Problem exit 1 if the template is invalid
  */
-export const settingsGroups = (input: SettingsInput): Group[] => {
+export const settingsGroups = (
+  input: SettingsInput,
+  defaults = filledTemplate(JSON.stringify(settingsValues(input))),
+): Group[] => {
   const { cluster, joining = {} } = input
   const overrides: Settings = { ...cluster.etcd.config, ...joining }
   const merge = (key: string, value: unknown) => {
     if (!Object.hasOwn(overrides, key)) return value
     return TLS_SECTIONS.includes(key) ? { ...Object(value), ...Object(overrides[key]) } : overrides[key]
   }
-  const groups = defaultGroups(JSON.stringify(templateValues(input))).map(({ comment, values }) => ({
+  const groups = groupsIn(defaults).map(({ comment, values }) => ({
     comment,
     values: Object.fromEntries(Object.entries(values).map(([key, value]) => [key, merge(key, value)])),
   }))

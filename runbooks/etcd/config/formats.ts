@@ -81,11 +81,11 @@ export const asYaml = memoize((json): string => {
   return document.toString({ lineWidth: 0 })
 })
 
-/** The complete etcd.yaml of a member, for `etcd.style: file`. */
-export const renderConfig = (input: SettingsInput): string =>
+/** The complete etcd.yaml of a member, for `etcd.style: file`. `defaults` is the filled template. */
+export const renderConfig = (input: SettingsInput, defaults?: string): string =>
   [
     `${HEADER}\n# Put your own settings under etcd.config in the inventory.\n`,
-    ...settingsGroups(input).map(
+    ...settingsGroups(input, defaults).map(
       ({ comment, values }) => comment.map(line => `# ${line}\n`).join('') + asYaml(JSON.stringify(values)),
     ),
   ].join('\n')

@@ -4,7 +4,7 @@ import { needrestartFile } from '../inventory/paths.ts'
 import { template } from './template.ts'
 
 /** If needrestart is installed, it does not restart this service after a library update. */
-export const noAutomaticRestart =
+export const needrestartOverride =
   (service: string): Resource =>
   async host => {
     const path = needrestartFile(service)

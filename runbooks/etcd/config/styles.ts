@@ -21,7 +21,7 @@ import { renderUnit, runtimeDirectives } from './unit.ts'
 export const STYLES = {
   file: {
     path: configFile,
-    render: renderConfig,
+    render: (input: SettingsInput) => renderConfig(input),
     read: parseConfig,
     // Invalid YAML is compared as text.
     effective: (text: string) => canonical(parseConfig(text) ?? [text]),

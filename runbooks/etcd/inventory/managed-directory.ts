@@ -33,7 +33,7 @@ export const managedDirectory =
     directory(path, { ...attributes, isManaged: file => lacksHeader(host, file) })(host)
 
 /** Changes nothing. With LogsDirectory= in the unit, systemd gives an existing directory mode 0755 (systemd.exec(5)). */
-export const noExposedLogs: Resource = async host => {
+export const checkLogsStayPrivate: Resource = async host => {
   if (!paths.logFiles(host.cluster.etcd).length) return
   if (!(await host.text(paths.unitFile))?.includes('LogsDirectory='))
     await requireSafeToOpen(host, paths.logDirectory)

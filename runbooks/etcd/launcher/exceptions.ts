@@ -31,7 +31,7 @@ export const WITHOUT_QUORUM: Condition = {
 export const ONLY_READS = { guards: 'all', reason: 'It only reads the hosts.' } satisfies Exception
 
 /** For the runbooks that the advice for a restore can name first. */
-export const GUARDS_SKIPPED_WITHOUT_QUORUM = {
+export const MAY_PREPARE_A_RESTORE = {
   guards: ['split-cluster', 'pending-upgrade', 'old-pki'],
   when: WITHOUT_QUORUM,
   reason: 'It prepares machines for a restore.',

@@ -126,7 +126,7 @@ export const signingCaNotLoaded = async (host: Host, next?: Advice): Promise<Pro
 }
 
 /** The client CA is in the system trust store if `pki.trustStore` is set, and is removed from it otherwise. */
-export const systemTrust: Resource = host =>
+export const optionalSystemTrust: Resource = host =>
   host.cluster.pki.trustStore
     ? trustStoreWith(host, splitPem(wantedCas(host.cluster, 'client')))
     : withLosses(noSystemTrust, () => [LOST_SYSTEM_TRUST])(host)

@@ -2,7 +2,7 @@
 # The first start of a cluster: marker files, discovery tokens and DNS records.
 
 # Shown as: write the marker file $1
-mark_bootstrap() { # MARKER [TOKEN]
+write_bootstrap_marker() { # MARKER [TOKEN]
   rm -f "$1.new"
   printf '%s' "${2-}" >"$1.new"
   switch_in "$1.new" "$1"

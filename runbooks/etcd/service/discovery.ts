@@ -100,17 +100,17 @@ export const requestToken = (host: Host): Script => {
     return sh`
       discovery_token=$(random_token)
       ${etcdctl} put "/_etcd/registry/$discovery_token/_config/size" ${size} >&2 || die 'no token from the registry'
-      mark_bootstrap ${marker} "$discovery_token"`
+      write_bootstrap_marker ${marker} "$discovery_token"`
   }
   if (new URL(discoveryUrl).pathname.startsWith('/v2/keys/'))
     return sh`
       discovery_token=${discoveryUrl}/$(random_token)
       curl -fsS -m 20 -X PUT -d ${`value=${size}`} -o /dev/null "$discovery_token/_config/size" ||
         die ${`${discoveryUrl} did not accept a token. It must be a /v2/keys URL of an etcd with enable-v2`}
-      mark_bootstrap ${marker} "$discovery_token"`
+      write_bootstrap_marker ${marker} "$discovery_token"`
   const request = `${discoveryUrl}/new?size=${size}`
   return sh`
     discovery_token=$(curl -fsS -m 20 ${request}) || die ${`no token from ${request}`}
     require_token_url "$discovery_token" ${discoveryUrl}
-    mark_bootstrap ${marker} "$discovery_token"`
+    write_bootstrap_marker ${marker} "$discovery_token"`
 }

@@ -1,12 +1,9 @@
-import type { Exception } from '../../etcd/launcher/exceptions.ts'
-import {
-  beforeOtherRepairs,
-  GUARDS_SKIPPED_WITHOUT_QUORUM,
-  repairsEtcdctl,
-} from '../../etcd/launcher/exceptions.ts'
+import { beforeOtherRepairs, MAY_PREPARE_A_RESTORE, repairsEtcdctl } from '../../etcd/launcher/exceptions.ts'
+import type { Safety } from '../../etcd/launcher/runbook.ts'
 
-/** The guards that 01-install leaves out. */
-export const SKIPPED_GUARDS: Exception<never>[] = [
-  GUARDS_SKIPPED_WITHOUT_QUORUM,
-  beforeOtherRepairs(repairsEtcdctl('a missing binary', 'binary'), 'pending-upgrade'),
-]
+export const guards: Safety<never> = {
+  exceptions: [
+    MAY_PREPARE_A_RESTORE,
+    beforeOtherRepairs(repairsEtcdctl('a missing binary', 'binary'), 'pending-upgrade'),
+  ],
+}

@@ -13,7 +13,7 @@ import { program, unitFile } from '../../etcd/inventory/paths.ts'
 
 // install.from: package. etcd/install/packages.ts has the commands of apt-get and dnf.
 
-export async function installPackages({ name, cluster, members, check, change, ensure, report }: Run) {
+export async function installPackages({ cluster, members, check, change, ensure, report }: Run) {
   const { version } = cluster.etcd
   await check('Check for an unmanaged etcd', members.map(otherEtcdProcess))
 
@@ -33,8 +33,7 @@ export async function installPackages({ name, cluster, members, check, change, e
   )
   const others = inspected.filter(member => !postponed.includes(member))
   await ensure(`Install and hold the packages of etcd ${version}`, others, packagedEtcd)
-  // 10-upgrade changes these packages itself.
-  if (name !== '10-upgrade') await report((await inspectMembers(postponed)).map(postponedPackages))
+  await report((await inspectMembers(postponed)).map(postponedPackages))
 }
 
 async function needsRefresh(member: Host) {
@@ -63,8 +62,8 @@ async function runsFromPackage(member: Member) {
 
 async function postponedPackages(member: Member) {
   if (!(await compare(member, packagedEtcd(member))).length) return
-  return (
-    (await keepsVersion(member)) ??
-    notice(`${member.name}: etcd is running. 04-cluster changes its packages, one member at a time.`)
-  )
+  const oldVersion = await keepsVersion(member)
+  if (oldVersion && !(member.status && (await member.file(program('etcdctl'))))) return oldVersion
+  const runbook = oldVersion ? '10-upgrade' : '04-cluster'
+  return notice(`${member.name}: etcd is running. ${runbook} changes its packages, one member at a time.`)
 }

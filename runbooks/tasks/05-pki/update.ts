@@ -10,8 +10,7 @@ import { readSerialRecord } from '../../etcd/pki/serial-record.ts'
 
 type PkiRun = Run<'fetch' | 'accept-record'>
 
-export const onlyUpdatesLocalPki = ({ options: { own } }: PkiRun) =>
-  own.has('fetch') || own.has('accept-record')
+export const isLocalUpdate = ({ options: { own } }: PkiRun) => own.has('fetch') || own.has('accept-record')
 
 /** @throws Problem exit 2 for --fetch without a repository */
 export const requireCopyToFetch = (cluster: ClusterSpec, { own }: Options<'fetch'>): void => {

@@ -1,8 +1,25 @@
 import { warning } from '../../../lib/errors/problem.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
+import { haproxyService, haproxySettings } from '../../07-haproxy.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
 import { folderNames, updateFolders } from '../../etcd/clients/update-folders.ts'
+import { inspectMember } from '../../etcd/cluster/state.ts'
+import { hasHaproxy } from '../../etcd/network/haproxy.ts'
+
+export async function switchHealthChecksToTls({ cluster, loadBalancers, options, rolling }: Run) {
+  // A dry run has changed no member, but its later steps must show the files for TLS.
+  cluster.isTlsPlanned = options.dryRun
+  const hosts = await hostsWhere(loadBalancers, hasHaproxy)
+  await rolling('Switch the health checks to TLS', hosts, haproxySettings, haproxyService)
+}
+
+/** The member's phase, or the phase that a dry run has planned. */
+export async function currentPhase(host: Host) {
+  const { cluster, tlsPhase = 'tls' } = await inspectMember(host)
+  return cluster.isTlsPlanned ? 'tls' : tlsPhase
+}
 
 /** Clients need their certificates while the members still serve http. 13-client-access works only afterwards. */
 export async function createClientCredentials(run: Run) {

@@ -24,7 +24,7 @@ import { url } from '../../etcd/inventory/formats.ts'
 import { backupService, haproxyConfig, keepalivedConfig, pair } from '../../etcd/inventory/paths.ts'
 import { closedPorts } from '../../etcd/network/closed-ports.ts'
 import { installedRules } from '../../etcd/network/firewall/in-use.ts'
-import { configuredPort, hasHaproxy } from '../../etcd/network/haproxy.ts'
+import { backendsDown, configuredPort, hasHaproxy } from '../../etcd/network/haproxy.ts'
 import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
 import { virtualIpInUse, virtualIpNotOnOneHost } from '../../etcd/network/virtual-ip.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
@@ -87,6 +87,11 @@ export function portWithoutFirewall({ cluster: { haproxy }, loadBalancers }: Run
 /** The problems that remain after a service had time to start. A dry run starts nothing, so it does not wait. */
 export function retryDuringStartup({ cluster, options }: Run, problems: () => Problems) {
   return options.dryRun ? problems() : waitFor(cluster, problems)
+}
+
+export async function waitForMajorityOfBackends(run: Run, hosts: Host[]) {
+  const problems = retryDuringStartup(run, () => hosts.map(backendsDown))
+  await run.check('Check that HAProxy sees a majority of members', problems)
 }
 
 /** A member acts as the client, because it has a certificate. Without a serving member there is nothing to test. */

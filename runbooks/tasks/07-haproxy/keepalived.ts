@@ -7,7 +7,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { noAutomaticRestart } from '../../etcd/config/needrestart.ts'
+import { needrestartOverride } from '../../etcd/config/needrestart.ts'
 import { template } from '../../etcd/config/template.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { keepalivedValues } from '../../etcd/network/keepalived-config.ts'
@@ -24,7 +24,7 @@ import { readFails, retryDuringStartup, servesNoClients } from './checks.ts'
 export async function keepalivedSettings(host: Host) {
   return [
     file(paths.keepalivedDropIn, template('keepalived.service.d/etcd-runbooks.conf')),
-    noAutomaticRestart('keepalived'),
+    needrestartOverride('keepalived'),
     file('/etc/keepalived/keepalived.conf', template('keepalived.conf', await keepalivedValues(host)), {
       restartsIfChanged: true,
       checkedBy: 'keepalived_accepts',

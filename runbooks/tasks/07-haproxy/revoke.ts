@@ -8,12 +8,9 @@ import { asRetired, retire } from '../../etcd/pki/local-record.ts'
 import { recordCertificateSerials } from '../../etcd/pki/serial-record.ts'
 import { revoke } from '../../etcd/service/revoke.ts'
 
-/** The --yes of an upgrade or a rotation does not agree to a revocation. */
-const mayRevoke = ({ name, isIncluded }: Run) => !isIncluded || name === 'all'
-
 /** The certificates of load balancers that were removed from the inventory, or whose machine was replaced. */
 export async function formerLoadBalancers(run: Run) {
-  const all = mayRevoke(run) ? await unownedCertificates(await inspect(run.cluster)) : []
+  const all = await unownedCertificates(await inspect(run.cluster))
   return all.filter(({ kind }) => kind === 'load-balancer')
 }
 
@@ -28,7 +25,7 @@ const stillRunning = (owners: string) =>
     ],
   })
 
-/** Without authentication, the certificate for health checks has full access. */
+/** Without authentication, the certificate for health checks has full access. Other runbooks leave this step out: their --yes does not cover it. */
 export async function revokeRemovedLoadBalancers(run: Run) {
   const { cluster, members, agree, changeLocally, report } = run
   const all = await formerLoadBalancers(run)

@@ -12,15 +12,22 @@ import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
 import { oldBackupDirectory, otherDirectories } from '../../etcd/backup/unlisted.ts'
 import { unsafeBackupDirectory } from '../../etcd/cluster/directories.ts'
-import { unmountedBackups, withBackupDisk } from '../../etcd/cluster/mounts.ts'
+import { unmountedBackups } from '../../etcd/cluster/mounts.ts'
 import { inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
+import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { backupDirectory } from '../../etcd/inventory/paths.ts'
+import { readProvidedCertificates } from '../../etcd/pki/provided.ts'
 
-/** Returns the members on which backups can be set up. */
-export async function checkBackups(run: Run<'now'>): Promise<Host[]> {
+/** Provided certificates decide which address the backup program connects to. @throws Problem exit 2 */
+export function checkLocalFiles(cluster: ClusterSpec) {
+  readProvidedCertificates(cluster)
+  if (cluster.backup.elsewhere) credentialFiles(cluster.backup.elsewhere)
+}
+
+/** `hosts` are the members that have their backup disk. */
+export async function checkPrerequisites(run: Run<'now'>, hosts: Host[]) {
   const { cluster, options, check, report } = run
-  const hosts = await withBackupDisk(run.members)
   await reportMissingDisks(run, hosts)
   const members = membersOf(await inspect(cluster), hosts)
   await stopIf(
@@ -36,7 +43,6 @@ export async function checkBackups(run: Run<'now'>): Promise<Host[]> {
     members.map(member => noRoomForBackup(member)),
     retentionTooLong(members),
   )
-  return hosts
 }
 
 /** A missing disk fails only a run that cannot do its own job. That run first does all its other work. */

@@ -15,7 +15,7 @@ import { wouldBreakPrograms } from '../../etcd/service/pending-endpoints.ts'
  * --now where a guard would refuse. It uses the installed backup service, because an old inventory could break that service.
  * Returns false if the usual steps must run: no guard would refuse, or the service must first be installed.
  */
-export async function backUpDespiteGuards(run: Run): Promise<boolean> {
+export async function backUpIfGuardsRefuse(run: Run): Promise<boolean> {
   const refusal = await firstFailure(checkGuards(run, { guardWhenRunDirectly: wouldBreakPrograms }))
   if (!refusal) return false
   const members = (await inspectMembers(run.members)).filter(member => member.hasData || member.status)

@@ -15,13 +15,14 @@ import { backupTimeout, runService } from '../../etcd/backup/service.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { copyService } from '../../etcd/inventory/paths.ts'
-import type { Elsewhere } from '../../etcd/inventory/schema/elsewhere.ts'
 
 // backup.elsewhere. It installs templates/etcd-backup-copy.sh and its service.
 
 /** Only new credentials and --now contact the repository. So its outage does not block an upgrade or a new member. */
-export async function copyElsewhere(run: Run, members: Host[], elsewhere: Elsewhere, savedOn?: Host) {
+export async function updateResticCopies(run: Run, members: Host[], savedOn?: Host) {
   const { cluster, check, change, changeLocally, ensure, report } = run
+  const { elsewhere } = cluster.backup
+  if (!elsewhere) return removeCopyService(run)
   const verified = await hostsWhere(
     reachable(cluster.members),
     async member => (await lastCopyOf(member)) && !(await compare(member, credentialFiles(elsewhere))).length,
@@ -61,7 +62,7 @@ export async function copyElsewhere(run: Run, members: Host[], elsewhere: Elsewh
 }
 
 /** The step for an inventory that no longer has backup.elsewhere. */
-export async function removeCopyService({ members, ensure }: Run) {
+async function removeCopyService({ members, ensure }: Run) {
   const withService = await hostsWhere(members, noCopyService)
   await ensure('Remove the copy service', withService, () => [noCopyService])
 }

@@ -1,3 +1,4 @@
+import { parentDirectory } from '../../03-datadir.ts'
 import type { Source } from '../../etcd/backup/catalog.ts'
 import { giveDataParentsToRoot } from '../../etcd/cluster/directories.ts'
 import { reportDiagnosis } from '../../etcd/health/members.ts'
@@ -29,7 +30,7 @@ export async function checkAndPrepare(run: RestoreRun) {
   await chooseScheme(run)
   if (options.own.has('set-up')) await setUpNewMachines(run)
   await check('Check that the members can be restored', cannotRestore(run))
-  if (!options.own.has('rehearse')) await giveDataParentsToRoot(run, includedMembers(run))
+  if (!options.own.has('rehearse')) await giveDataParentsToRoot(run, includedMembers(run), parentDirectory)
   return interrupted
 }
 

@@ -2,11 +2,11 @@ import { allProblems, NO_CHANGE, refused } from '../../../lib/errors/problem.ts'
 import { file, withHeader } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { SETTINGS_PERMISSIONS } from '../../04-cluster.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { databaseFileSize, inventoryQuota, overQuota, quotaIn, quotaValue } from '../../etcd/cluster/quota.ts'
 import { inspectMember, inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
-import { ETCD_USER } from '../../etcd/inventory/paths.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
 import { staging } from './staging.ts'
 
@@ -74,5 +74,5 @@ export const raisedQuota = async (host: Host): Promise<Resource[]> => {
     QUOTA_SETTING,
     (_, key) => key + quotaValue(inventoryQuota(cluster)),
   )
-  return [file(path, withHeader(text), style === 'flags' ? {} : { group: ETCD_USER, mode: '0640' })]
+  return [file(path, withHeader(text), style === 'flags' ? {} : SETTINGS_PERMISSIONS)]
 }

@@ -128,7 +128,7 @@ export async function endsAuth({ cluster }: RestoreRun, { manifest }: Snapshot) 
 
 const SCHEMES = {
   plain: 'Clients will get only plain http, without TLS',
-  peer: 'Clients will get http and https, until 06-tls finishes the migration',
+  '2-peer-tls': 'Clients will get http and https, until 06-tls finishes the migration',
   tls: 'Clients will get only https. If they use plain http, add --plaintext',
 }
 

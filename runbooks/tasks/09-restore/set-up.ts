@@ -1,7 +1,8 @@
 import type { Definition } from '../../../lib/steps/run.ts'
+import { partOf } from '../../../lib/steps/run.ts'
 import install from '../../01-install.ts'
 import unit from '../../02-unit.ts'
-import datadir from '../../03-datadir.ts'
+import datadir, { createDataDirectories } from '../../03-datadir.ts'
 import pki from '../../05-pki.ts'
 import { inspect, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { survivorsOf } from '../../etcd/health/data.ts'
@@ -21,8 +22,8 @@ export async function setUpNewMachines(run: RestoreRun): Promise<void> {
   await checkCapacity(run, (await findSnapshot(run)) ?? (await expectedFrom(await survivorsOf(state))))
   await include(install, undefined, empty)
   await include(unit, undefined, empty)
-  await include(datadir, { membersWillJoin: true }, empty)
-  if (usesTls) await include(pki, {}, empty)
+  await include(partOf(datadir, createDataDirectories), undefined, empty)
+  if (usesTls) await include(pki, undefined, empty)
 }
 
 /** These runbooks are not in `includes`, because a restore without --set-up must work without the CA keys. */

@@ -5,9 +5,10 @@ import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
+import { SETTINGS_PERMISSIONS } from '../../04-cluster.ts'
 import { type ClusterState, inspectMember, type Member, serving } from '../../etcd/cluster/state.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
-import { dataDirectory, ETCD_USER, startedLink } from '../../etcd/inventory/paths.ts'
+import { dataDirectory, startedLink } from '../../etcd/inventory/paths.ts'
 import { minor, supports } from '../../etcd/inventory/releases.ts'
 
 /** A command that prints the raft snapshots written since the member started, and fails if there is none. */
@@ -49,7 +50,7 @@ export const frequentSnapshots = async (host: Host): Promise<Resource[]> => {
   return [
     file(path, withHeader(changed[style]), {
       restartsIfChanged: effective,
-      ...(style !== 'flags' && { group: ETCD_USER, mode: '0640' }),
+      ...(style !== 'flags' && SETTINGS_PERMISSIONS),
     }),
   ]
 }

@@ -7,12 +7,12 @@ import { etcdUser } from '../../02-unit.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { backupsOn } from '../../etcd/backup/manifest.ts'
 import { copyServiceResources, lastCopyOf, noCopyService } from '../../etcd/backup/restic/service.ts'
-import { noOldMetrics } from '../../etcd/backup/service.ts'
+import { removalOfOldMetrics } from '../../etcd/backup/service.ts'
 import { otherDirectories } from '../../etcd/backup/unlisted.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
-import { noAutomaticRestart } from '../../etcd/config/needrestart.ts'
+import { needrestartOverride } from '../../etcd/config/needrestart.ts'
 import { findingsOn } from '../../etcd/health/preflight/findings.ts'
 import { unownedCredentials } from '../../etcd/health/unowned-credentials.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
@@ -21,7 +21,7 @@ import { readDrains } from '../../etcd/network/drain.ts'
 import { dropInValues } from '../../etcd/network/haproxy-config.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { serialsOf } from '../../etcd/pki/serial-record.ts'
-import { systemTrust } from '../../etcd/pki/trusted-cas.ts'
+import { optionalSystemTrust } from '../../etcd/pki/trusted-cas.ts'
 import { testOnLoadBalancer, testOnMember } from '../../etcd/service/certificate-test.ts'
 
 /**
@@ -31,12 +31,12 @@ import { testOnLoadBalancer, testOnMember } from '../../etcd/service/certificate
 export const prefetch = async (cluster: Cluster): Promise<void> => {
   const { members, loadBalancers } = cluster
   await Promise.allSettled([
-    ...hostsOf(cluster).flatMap(host => [readFiles(host), systemTrust(host), serialsOf(host)]),
+    ...hostsOf(cluster).flatMap(host => [readFiles(host), optionalSystemTrust(host), serialsOf(host)]),
     ...members.flatMap(host => [etcdUser(host), backupsOn(host), compare(host, revokeSerials([]))]),
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host), dropInValues(host)]),
-    ...hostsOf(cluster).map(host => noAutomaticRestart(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
+    ...hostsOf(cluster).map(host => needrestartOverride(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
     ...members.map(readCopyService),
-    ...members.map(noOldMetrics),
+    ...members.map(removalOfOldMetrics),
     otherDirectories(cluster),
     missingCopyProgram(members),
     unownedCredentials(cluster),

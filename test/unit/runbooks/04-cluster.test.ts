@@ -17,12 +17,32 @@ test('one run bootstraps the cluster, and a rerun changes nothing', async () => 
   assert.ok(await w.run(CHAIN, [...PLAINTEXT, '--dry-run']))
   assert.equal(w.log.length, 0)
   await w.run(CHAIN, PLAINTEXT)
-  for (const command of ['mark_bootstrap', 'systemctl start', 'remove_file'])
+  for (const command of ['write_bootstrap_marker', 'systemctl start', 'remove_file'])
     assert.equal(w.log.filter(line => line.includes(command)).length, 3, command)
   const { probes, commands } = w.counts
   assert.equal(await w.run(cluster), 0)
   assert.equal(w.counts.commands, commands)
   assert.ok(w.counts.probes - probes <= 3 * 3, 'at most three round trips for each member')
+})
+
+test('a first run and its dry run show the same changes, and none is about running members', async () => {
+  const w = simulate(before)
+  await w.run(CHAIN.slice(0, -1))
+  for (const words of [['--dry-run'], []]) {
+    w.events.length = 0
+    await w.run(cluster, [...PLAINTEXT, ...words])
+    assert.deepEqual(
+      w.events.flatMap(one => (one.event === 'step-end' && one.changes.length ? one.title : [])),
+      [
+        'Write the bootstrap marker files',
+        'Write the settings',
+        'Start etcd',
+        'Record on this machine that the cluster exists',
+        'Remove the bootstrap marker files',
+        'Remove the bootstrap token from the settings',
+      ],
+    )
+  }
 })
 
 test("a drop-in that keeps etcd's log out of the journal gets a warning", async () => {
@@ -175,7 +195,7 @@ test('a new cluster without certificates gets them first, and starts with TLS', 
   demo.hostsFile = false
   await w.run(CHAIN.slice(0, -1))
   await w.run(cluster)
-  assert.match(w.log.join('\n'), /put_pair.*mark_bootstrap/s)
+  assert.match(w.log.join('\n'), /put_pair.*write_bootstrap_marker/s)
   for (const { loaded } of w.machines.values()) assert.match(loaded!, /client-cert-auth: true/)
 })
 

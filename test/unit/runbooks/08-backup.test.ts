@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { type Event, emitter } from '../../../lib/output/events.ts'
 import backup from '../../../runbooks/08-backup.ts'
+import { setUpBackups } from '../../../runbooks/16-move.ts'
 import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
 import { binary, dataDirectory, moveMarker } from '../../../runbooks/etcd/inventory/paths.ts'
 import { manifestAt, withChecksum } from '../etcd/backup/fixture.ts'
@@ -60,8 +61,7 @@ test('the backups of an undone move do not count for the next move', async () =>
   const w = running({ etcd3: [manifestAt('06:10')] })
   for (const { files } of w.machines.values())
     files.set(moveMarker, { ...FILE, modified: Date.parse('2026-11-21T06:20Z') / 1000 })
-  for (const _ of ['first run', 'second run'])
-    await w.run(run => run.include(backup, { newerThanFile: moveMarker }))
+  for (const _ of ['first run', 'second run']) await w.run(setUpBackups)
   assert.deepEqual(w.saves(), [SCHEDULED])
 })
 

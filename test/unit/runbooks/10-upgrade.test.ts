@@ -3,9 +3,10 @@ import { test } from 'node:test'
 import { directory } from '../../../lib/resources/directories.ts'
 import type { Run, Runbook } from '../../../lib/steps/run.ts'
 import { unpackedRelease } from '../../../runbooks/01-install.ts'
-import startCluster, { memberSettings } from '../../../runbooks/04-cluster.ts'
+import startCluster, { settingsAndUnit } from '../../../runbooks/04-cluster.ts'
 import upgrade from '../../../runbooks/10-upgrade.ts'
 import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
+import { settingsOf } from '../../../runbooks/tasks/04-cluster/settings.ts'
 import { manifestAt } from '../etcd/backup/fixture.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { cluster, clusterOf } from '../simulation/cluster-spec.ts'
@@ -36,7 +37,7 @@ const started = async (spec = cluster(), backup?: Manifest, v2Key?: string) => {
     ensure('Start', members, async host => [
       directory(spec.install.directory),
       unpackedRelease,
-      ...(await memberSettings(host, { plaintext: true })),
+      ...(await settingsOf(settingsAndUnit, true)(host)),
       runningEtcd,
     ]),
   )

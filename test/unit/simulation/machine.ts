@@ -78,7 +78,7 @@ export const FILE_FUNCTIONS: ShellFunctions = {
   keep_before: () => {},
   checked_by: () => {},
   touch: () => {},
-  mark_bootstrap: (m, [path, text]) => put(m, path!, [], { text }),
+  write_bootstrap_marker: (m, [path, text]) => put(m, path!, [], { text }),
   remove_file: (m, [path]) => void m.files.delete(path!),
   keep_old: (m, [unit, ...all]) => {
     // A link to a key pair is simulated as the files below it.

@@ -136,7 +136,7 @@ test('a restore onto other machines, and the removal of a member, hand out the n
 })
 
 test('a TLS migration hands out the folders before it asks to stop serving http', async () => {
-  const { w, demo } = await runningCluster({ phase: 'peer' })
+  const { w, demo } = await runningCluster({ phase: '2-peer-tls' })
   demo.access = CLIENTS
   let text = ''
   w.onAsked(() => {

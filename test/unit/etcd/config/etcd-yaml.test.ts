@@ -152,7 +152,7 @@ test('discovery replaces initial-cluster, and a member that joins gets the list 
 })
 
 test('on the way to TLS the client port answers both schemes, loopback too, and peers change last', () => {
-  const both = parse(render(cluster(), 'both'))
+  const both = parse(render(cluster(), '1-client-tls'))
   assert.equal(
     both['listen-client-urls'],
     'http://10.0.0.11:2379,http://127.0.0.1:2379,https://10.0.0.11:2379,https://127.0.0.1:2379',
@@ -160,7 +160,7 @@ test('on the way to TLS the client port answers both schemes, loopback too, and 
   assert.equal(both['advertise-client-urls'], 'http://10.0.0.11:2379,https://10.0.0.11:2379')
   assert.equal(both['listen-peer-urls'], 'http://10.0.0.11:2380')
   assert.ok(both['peer-transport-security'])
-  const peer = parse(render(cluster(), 'peer'))
+  const peer = parse(render(cluster(), '2-peer-tls'))
   assert.equal(peer['listen-peer-urls'], 'https://10.0.0.11:2380')
   assert.equal(peer['initial-advertise-peer-urls'], 'https://10.0.0.11:2380')
   assert.equal(peer['listen-client-urls'], both['listen-client-urls'])

@@ -43,8 +43,8 @@ test('style and phase are read back from what was written', () => {
 test('only the file that the unit names counts', () => {
   const stale = { ...written('file', 'plain'), ...written('env', 'plain') }
   assert.equal(tlsPhaseOf(flagsIn({ ...stale, [unitFile]: written('flags', 'tls')[unitFile] })), 'tls')
-  assert.equal(tlsPhaseOf(flagsIn({ ...stale, ...written('file', 'peer') })), 'peer')
-  assert.equal(tlsPhaseOf(flagsIn({ ...stale, ...written('env', 'both') })), 'both')
+  assert.equal(tlsPhaseOf(flagsIn({ ...stale, ...written('file', '2-peer-tls') })), '2-peer-tls')
+  assert.equal(tlsPhaseOf(flagsIn({ ...stale, ...written('env', '1-client-tls') })), '1-client-tls')
   assert.equal(
     flagsIn({ ...stale, [unitFile]: written('env', 'tls')[unitFile], [environmentFile]: undefined }),
     undefined,
@@ -99,7 +99,7 @@ test('in every style, only comments, order and bootstrap keys need no restart', 
     assert.notEqual(text({ config: { 'snapshot-count': 7 } }), text({}), style)
     assert.notEqual(text({ config: { 'initial-election-tick-advance': false } }), text({}), style)
     assert.notEqual(effective(''), text({}), style)
-    assert.notEqual(text({}, 'peer'), text({}), style)
+    assert.notEqual(text({}, '2-peer-tls'), text({}), style)
   }
   const lines = STYLES.env.render(input({ style: 'env' }))
   assert.equal(STYLES.env.effective(lines.split('\n').reverse().join('\n')), STYLES.env.effective(lines))

@@ -78,7 +78,7 @@ test('the wrapper adds all endpoints, this host first, and the admin certificate
 test('every phase has one scheme for all endpoints', () => {
   const plain = host('plain').wrapper(['get', 'x'])
   assert.equal(plain.stdout, `E=${ALL.replaceAll('https', 'http')} C= K= X= A=3 I= [get] [x]`)
-  for (const phase of ['both', 'peer'] as const)
+  for (const phase of ['1-client-tls', '2-peer-tls'] as const)
     assert.match(host(phase).wrapper(['get']).stdout, new RegExp(`^E=${ALL} C=ca`))
 })
 

@@ -21,7 +21,7 @@ const pair = (joined = false) =>
         return { certificate: `certificate ${issued}\n`, key: await newKey('ecdsa-p256') }
       },
     },
-    { joined, group: 'etcd', mode: '0640' },
+    { inOneFile: joined, group: 'etcd', mode: '0640' },
   )
 
 const installed = (certificate: string, { sha256 = 'b', mode = '0640', key = 'tls.key' } = {}) =>

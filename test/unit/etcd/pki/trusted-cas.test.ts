@@ -6,8 +6,8 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { clientCaFile, configFile, startedLink } from '../../../../runbooks/etcd/inventory/paths.ts'
 import {
   casNotLoaded,
+  optionalSystemTrust,
   restartIfCaChanged,
-  systemTrust,
   trustedCas,
 } from '../../../../runbooks/etcd/pki/trusted-cas.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
@@ -79,10 +79,10 @@ test('the system trust store follows pki.trustStore, also after a killed run', a
     ['', '', undefined],
     ['', 'none', undefined],
   ] as const) {
-    const change = await wanting(wanted, { output }, systemTrust)
+    const change = await wanting(wanted, { output }, optionalSystemTrust)
     assert.deepEqual(change && [change.how, ...(await uploadsOf(change))], expected)
   }
-  await assert.rejects(wanting(OLD, { output: 'none' }, systemTrust), /no system trust store/)
+  await assert.rejects(wanting(OLD, { output: 'none' }, optionalSystemTrust), /no system trust store/)
 })
 
 const NAME = 'etcd-runbooks-demo'

@@ -44,7 +44,7 @@ const running = async ({ backups = false, inventory = demo } = {}) => {
         assert.match(adviceText(details.next), next)
         return true
       })
-      assert.doesNotMatch(w.log.slice(before).join('\n'), /: (systemctl start|mark_bootstrap)/)
+      assert.doesNotMatch(w.log.slice(before).join('\n'), /: (systemctl start|write_bootstrap_marker)/)
     },
   }
 }

@@ -75,7 +75,11 @@ test('a member keeps its phase, a new member copies it, and a new cluster uses T
   assert.deepEqual(await phases([], true), ['plain', 'plain', 'plain'])
   for (const style of STYLE_NAMES) {
     const of = (phase: TlsPhase, at: number) => seen(written(style, phase), at)
-    assert.deepEqual(await phases([of('both', 0), {}, of('plain', 2)]), ['both', 'both', 'plain'])
+    assert.deepEqual(await phases([of('1-client-tls', 0), {}, of('plain', 2)]), [
+      '1-client-tls',
+      '1-client-tls',
+      'plain',
+    ])
   }
 })
 

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
-import { memberSettings } from '../../../../runbooks/04-cluster.ts'
+import { settingsAndUnit } from '../../../../runbooks/04-cluster.ts'
 import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { settingsOf } from '../../../../runbooks/tasks/04-cluster/settings.ts'
 import { hasLowerQuota, raisedQuota } from '../../../../runbooks/tasks/09-restore/capacity.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -78,7 +79,7 @@ for (const style of ['file', 'env', 'flags'] as const)
   test(`in style ${style}, a raised quota leaves nothing for 04-cluster to change`, async () => {
     const w = simulate(cluster({ style }))
     const write: Parameters<typeof w.run>[0] = ({ ensure, members }) =>
-      ensure('Write', members, host => memberSettings(host, { plaintext: true }))
+      ensure('Write', members, host => settingsOf(settingsAndUnit, true)(host))
     await w.run(write)
     for (const bytes of [8e9, -1]) {
       const raised = cluster({ style, config: quota(bytes) })

@@ -2,9 +2,9 @@ import { allProblems } from '../../../../lib/errors/problem.ts'
 import { directory } from '../../../../lib/resources/directories.ts'
 import { HEADER, isAsPackaged } from '../../../../lib/resources/files.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
+import { parentDirectory } from '../../../../runbooks/03-datadir.ts'
 import { copyServiceResources } from '../../../../runbooks/etcd/backup/restic/service.ts'
 import { isAheadOf } from '../../../../runbooks/etcd/cluster/data-comparison.ts'
-import { dataParentDirectory } from '../../../../runbooks/etcd/cluster/directories.ts'
 import { differentHistories } from '../../../../runbooks/etcd/cluster/histories.ts'
 import { uncoveredAddress } from '../../../../runbooks/etcd/cluster/identity.ts'
 import { lostCertificate } from '../../../../runbooks/etcd/cluster/lost-settings.ts'
@@ -58,7 +58,7 @@ const withOldVersion = (member: Member, version = '3.5.33') =>
 export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalancers): unknown[] => [
   isAsPackaged(member, '/etc/haproxy/haproxy.cfg', 'haproxy'),
   directory('/srv/private')(member),
-  dataParentDirectory('/srv/shared')(member),
+  parentDirectory('/srv/shared')(member),
   startupTask(member),
   lostCertificate(like(member, { settings: { 'cert-file': '/etc/etcd/ssl/server/tls.crt' } })),
   storedEntry(member, '1'),

@@ -146,7 +146,7 @@ const WITH_NAME: [string, RegExp, Setup][] = [
   ['a firewall', /systemd-run/, async () => running(emptyHosts(['firewall: nftables']), preflight)],
   [
     'a second bootstrap',
-    /mark_bootstrap/,
+    /write_bootstrap_marker/,
     async () => {
       const w = await started()
       for (const name of ['etcd1', 'etcd2', 'etcd3']) w.wipe(name)

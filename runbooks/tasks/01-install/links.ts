@@ -1,4 +1,4 @@
-import { file, MANAGED, noFile } from '../../../lib/resources/files.ts'
+import { file, link, MANAGED, noFile } from '../../../lib/resources/files.ts'
 import { isPath } from '../../../lib/steps/answers.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
@@ -7,7 +7,13 @@ import { BINARIES } from '../../etcd/install/manifest.ts'
 import { profileFile, wrapperFile } from '../../etcd/inventory/paths.ts'
 
 /** The path of a binary of a release, or of a package. */
-export const MANAGED_BINARY = /(\/3\.\d+\.\d+|^\/usr\/bin)\/etcd\w*$/
+const MANAGED_BINARY = /(\/3\.\d+\.\d+|^\/usr\/bin)\/etcd\w*$/
+
+/** The unit of an unmanaged etcd may start this path, so its program cannot be moved away. 17-adopt keeps it as .before. */
+export const binaryLink = (path: string, target: string) => async (host: Host) => {
+  const change = await link(path, target, MANAGED_BINARY)(host)
+  return change && host.cluster.adopting ? { ...change, refusalWithoutAdopt: undefined } : change
+}
 
 const noLink =
   (path: string): Resource =>
@@ -20,7 +26,7 @@ const noLink =
  * After a change of install.bin: moves etcdctls, and removes the old links. No later run would update them.
  * Only the profile names the old directory, so write the profile afterwards.
  */
-export async function leaveOldBin(host: Host): Promise<Resource[]> {
+export async function removalOfOldLinks(host: Host): Promise<Resource[]> {
   const { cluster } = host
   const profile = await host.text(profileFile)
   const old = profile?.includes(MANAGED) && /PATH=\$PATH:(\/[\w./-]+);/.exec(profile)?.[1]
