@@ -86,6 +86,7 @@ export async function unpackedRelease(host: Host) {
   const { name, urls, local, sha256, folder } = await archiveFor(host)
   const staging = `${install.directory}/.${etcd.version}.new`
   const archive = `${staging}/archive.tar.gz`
+  const nameInErrors = urls.join(' or ') || name
   const binaries = `${folder}/etcd*`
   // sh`…` only builds a command. $SESSION is a temporary directory on the host, with the uploaded files.
   const download = sh`curl -fsSL --connect-timeout 10 --speed-limit 1000 --speed-time 30 -o ${archive}`
@@ -95,7 +96,7 @@ export async function unpackedRelease(host: Host) {
   const script = sh`
     recreate_directory ${staging}
     ${install.from === 'push' ? copyUpload : tryEachUrl(download, urls)}
-    require_sha256 ${archive} ${sha256} ${urls.join(' or ') || name}
+    require_sha256 ${archive} ${sha256} ${nameInErrors}
     tar -xzf ${archive} -C ${staging} --no-same-owner --strip-components=1 --wildcards ${binaries}
     move_verified_binaries ${staging} ${target} ${etcd.version}`
   return { resource: `release ${target}`, how: `install ${etcd.version}`, script, timeout: 600 }

@@ -89,7 +89,7 @@ export async function setUpLoadBalancers(run: Run) {
   await testLoadBalancers(run, hosts)
 }
 
-/** /etc/haproxy/haproxy.cfg, and a drop-in for the unit of the package. */
+/** /etc/haproxy/haproxy.cfg, which passes TLS through to healthy members, and a drop-in for the package's unit. */
 export async function haproxySettings(host: Host) {
   const { virtualAddress, haproxy } = host.cluster
   const [dropIn, config] = await Promise.all([dropInValues(host), haproxyValues(host)])

@@ -101,7 +101,7 @@ async function installProgramAndTimer({ cluster, ensure }: Run, members: Host[])
   await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, backupTimer)
 }
 
-/** The program saves a snapshot, test-restores it, and removes old snapshots. */
+/** The program runs `etcdctl snapshot save`, test-restores the snapshot, and removes old snapshots. */
 async function backupProgram(member: Host) {
   const { cluster } = member
   const program = paths.backupScript(cluster) // /opt/etcd/libexec/etcd-backup
