@@ -14,7 +14,7 @@ import { unmountedBackups, unmountedData } from '../cluster/mounts.ts'
 import { hasQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
-import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
+import { backupDirectory, dataDirectory, ETCD_USER, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
 import { dataFault, failsToStart, ifQuorumLacksData, survivorsOf } from './data.ts'
 import { lacksVotes } from './election.ts'
@@ -56,19 +56,20 @@ const canResumeBootstrap = ({ members }: ClusterState): boolean => {
   return members.some(member => member.isBootstrapping) && !(hasStarted && lacksMarker)
 }
 
-/** The commands that prepare new disks and machines for a restore. */
-const preparation = async (state: ClusterState): Promise<RunbookCommand[]> => {
-  const empty = state.members.filter(isEmpty)
+/** The commands that prepare new disks and machines for a restore or a start. */
+const preparation = async (state: ClusterState, members: Member[]): Promise<RunbookCommand[]> => {
+  const ownsDirectory = async (member: Member) =>
+    (await member.file(dataDirectory(state, member)))?.owner === ETCD_USER
   const neededOn = await gather({
-    '01-install': empty.filter(member => !member.isInstalled),
-    '02-unit': empty.filter(member => !member.settingsTexts[unitFile]),
-    '03-datadir': hostsWhere(empty, async member => !(await member.file(dataDirectory(state, member)))),
+    '01-install': members.filter(member => !member.isInstalled),
+    '02-unit': members.filter(member => !member.settingsTexts[unitFile]),
+    '03-datadir': hostsWhere(members, async member => !(await ownsDirectory(member))),
     '05-pki': hostsWhere(
-      empty,
+      members,
       async member => tlsPhaseFor(member) !== 'plain' && !(await hasCertificates(member)),
     ),
   })
-  const limit = empty.length < state.members.length && listOption('--limit', empty)
+  const limit = members.length < state.members.length && listOption('--limit', members)
   return Object.entries(neededOn).flatMap(([name, hosts]) =>
     hosts.length ? runbookCommand(name, limit) : [],
   )
@@ -105,7 +106,9 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
   if (unmounted) return unmounted.details.next
   const intact = await intactMembers(state)
   const stopped = intact.filter(member => !member.hasProcess)
-  const start = runbookCommand('04-cluster', listOption('--limit', intact))
+  const rebuilt = stopped.filter(member => !member.settings)
+  const before = (await preparation(state, rebuilt)).filter(({ runbook }) => runbook !== done)
+  const start = [before, runbookCommand('04-cluster', listOption('--limit', intact))]
   const replace = runbookCommand('11-members')
   // etcd adds no member while a voting member is down.
   if (await hasQuorum(state))
@@ -156,7 +159,7 @@ const rebuild = async (state: ClusterState, done?: string): Promise<Advice> => {
     return [`first repair the login to ${names(lockedOut)}, and run:`, runbookCommand('status')]
   const hasSurvivor = (await survivorsOf(state)).length > 0
   // A single runbook, such as 03 for a new disk, may work without the CA keys.
-  const before = await preparation(state)
+  const before = await preparation(state, members.filter(isEmpty))
   const setsUp = before.length > 1
   const from = (...source: string[]) =>
     runbookCommand('09-restore', source, listOption('--without', away), setsUp && '--set-up')

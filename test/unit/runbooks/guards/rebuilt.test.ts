@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { test } from 'node:test'
 import datadir from '../../../../runbooks/03-datadir.ts'
+import restore from '../../../../runbooks/09-restore.ts'
+import members from '../../../../runbooks/11-members.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 
@@ -29,6 +31,25 @@ test('the etcd user of a rebuilt machine gets its old data', async () => {
   w.failReads((_, script) => /^unprotected_files \S+ UNKNOWN/.test(script))
   await w.run(datadir)
   assert.match(w.scripts.join(), /chown -hR etcd:etcd \/var\/lib\/etcd\/etcd1.etcd/)
+})
+
+test('next to an empty member, a rebuilt machine is prepared before its start', async () => {
+  const w = await rebuilt('http://10.0.0.11:2380')
+  const empty = w.machines.get(demo.members[2]!.machine)!
+  empty.runs = false
+  for (const path of empty.files.keys()) if (path.startsWith('/var/lib/etcd/')) empty.files.delete(path)
+  const { details } = await w.run(members).catch(error => error)
+  assert.match(adviceText(details.next), /02-unit.*03-datadir\S* --limit etcd1\s.*04-cluster.*11-members/s)
+  w.events.length = 0
+  await w.run(datadir)
+  const warning = JSON.stringify(w.events.map(event => 'next' in event && event.next))
+  assert.match(warning, /^(?!.*03-datadir).*04-cluster/)
+})
+
+test('09-restore --set-up also sets up a rebuilt machine that has data', async () => {
+  const w = await rebuilt('http://10.0.0.11:2380')
+  await w.run(restore, ['--from-survivor', '--set-up', '--dry-run']).catch(() => {})
+  assert.match(JSON.stringify(w.events), /Give the old data to the etcd user/)
 })
 
 test('data with another peer URL, or of a cluster that was never set up from here, is refused', async () => {
