@@ -6,7 +6,7 @@ import install from './01-install.ts'
 import unit from './02-unit.ts'
 import datadir, { createDataDirectories } from './03-datadir.ts'
 import startCluster from './04-cluster.ts'
-import pki from './05-pki.ts'
+import pki, { installCertificates } from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy, { confirmLostServices } from './07-haproxy.ts'
 import backup, { formerDirectory } from './08-backup.ts'
@@ -91,7 +91,7 @@ export default runbook(
     // With --new-cluster, 04-cluster asks about lost data.
     await include(options.own.has('new-cluster') ? partOf(datadir, createDataDirectories) : datadir)
     // Certificates come before the first start, so no plaintext port ever opens.
-    await include(pki)
+    await include(partOf(pki, installCertificates))
     const oldAddresses = await addressesInUse(cluster)
     await include(startCluster)
     // The certificates of a moved member needed its old address until now.
