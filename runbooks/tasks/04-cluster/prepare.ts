@@ -19,9 +19,11 @@ export async function checkNewCluster(run: Run<'plaintext' | 'new-cluster' | 're
   if (await lacksCertificates(run)) await run.prepare(pki)
 }
 
-export async function setUpFirewallAndNames(run: Run) {
-  if (run.hasIncluded(preflight) || !(await hostsWhere(run.hosts, lacksNamesOrFirewall)).length) return
-  await run.report(notice('The hosts lack their names or firewall rules, so 00-preflight runs first.'))
+/** The checks of 00-preflight leave no trace on the hosts, so they can run a second time here. */
+export async function checkAndSetUpHosts(run: Run<'plaintext'>) {
+  if (run.hasIncluded(preflight)) return
+  if (!(await lacksCertificates(run)) && !(await hostsWhere(run.hosts, lacksNamesOrFirewall)).length) return
+  await run.report(notice('The cluster is new, so 00-preflight runs first.'))
   await run.include(preflight)
 }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
+import preflight from '../../../runbooks/00-preflight.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
 import { emptyCluster } from '../etcd/pki/running-cluster.ts'
 import { adviceText } from '../simulation/advice.ts'
@@ -190,11 +191,12 @@ test('a new dataTimeoutSeconds changes no member', async () => {
   assert.equal(await w.run(cluster, [], { ...before, etcd: { ...before.etcd, dataTimeoutSeconds: 9 } }), 0)
 })
 
-test('a new cluster without certificates gets them first, and starts with TLS', async () => {
-  const { w, demo } = emptyCluster()
-  demo.hostsFile = false
+test('a new cluster without certificates gets the checks of its hosts and its certificates first, and starts with TLS', async t => {
+  const { w } = emptyCluster()
+  const checks = t.mock.method(preflight, 'script', async () => assert.doesNotMatch(w.log.join(), /put_pair/))
   await w.run(CHAIN.slice(0, -1))
   await w.run(cluster)
+  assert.equal(checks.mock.callCount(), 1)
   assert.match(w.log.join('\n'), /put_pair.*write_bootstrap_marker/s)
   for (const { loaded } of w.machines.values()) assert.match(loaded!, /client-cert-auth: true/)
 })

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { failed } from '../../../lib/errors/problem.ts'
 import type { Run, Runbook } from '../../../lib/steps/run.ts'
+import preflight from '../../../runbooks/00-preflight.ts'
 import startCluster from '../../../runbooks/04-cluster.ts'
 import pki from '../../../runbooks/05-pki.ts'
 import restore from '../../../runbooks/09-restore.ts'
@@ -28,9 +29,9 @@ test('a last step runs once, after all parts, and not after a failure', async ()
 })
 
 /** Prepared members without certificates. Their restic keeps one copy of pki/ in `copy`. */
-const withRepository = async () => {
+const withRepository = async (t: TestContext) => {
   const { w, demo, folder } = emptyCluster()
-  demo.hostsFile = false
+  t.mock.method(preflight, 'script', async () => {})
   await w.run(CHAIN.slice(0, -1))
   const copy = join(folder, 'copy')
   const file = (name: string, text: string) => {
@@ -64,14 +65,14 @@ const KEYS = ['client-ca.key', 'peer-ca.key']
 const onlyPki = (runbook: Runbook): Runbook => ({ ...runbook, script: run => run.include(pki) })
 
 for (const runbook of [startCluster, onlyPki(move)])
-  test(`${runbook.name} copies the CA keys that it has created`, async () => {
-    const { w, demo, copiedKeys } = await withRepository()
+  test(`${runbook.name} copies the CA keys that it has created`, async t => {
+    const { w, demo, copiedKeys } = await withRepository(t)
     await w.run(runbook)
     assert.deepEqual([copiedKeys(), isPkiCopyOutdated(demo)], [KEYS, false])
   })
 
-test('04-cluster copies the CA keys of a run that was stopped', async () => {
-  const { w, copiedKeys } = await withRepository()
+test('04-cluster copies the CA keys of a run that was stopped', async t => {
+  const { w, copiedKeys } = await withRepository(t)
   w.quitAt('Write the bootstrap marker files')
   await assert.rejects(w.run(startCluster, ['--confirm']), { exit: 130 })
   assert.deepEqual(copiedKeys(), [])
@@ -79,14 +80,14 @@ test('04-cluster copies the CA keys of a run that was stopped', async () => {
   assert.deepEqual(copiedKeys(), KEYS)
 })
 
-test('a restore writes nothing to restic, also if it has created CAs', async () => {
-  const { w, demo, copiedKeys } = await withRepository()
+test('a restore writes nothing to restic, also if it has created CAs', async t => {
+  const { w, demo, copiedKeys } = await withRepository(t)
   await w.run(onlyPki(restore))
   assert.deepEqual([copiedKeys(), isPkiCopyOutdated(demo)], [[], true])
 })
 
-test('a folder that was handed out needs a new copy, or the next fetch would undo that', async () => {
-  const { w, demo } = await withRepository()
+test('a folder that was handed out needs a new copy, or the next fetch would undo that', async t => {
+  const { w, demo } = await withRepository(t)
   await w.run(startCluster)
   mkdirSync(`${demo.pki.directory}/access/pg`, { recursive: true })
   writeFileSync(`${demo.pki.directory}/access/pg/handed-out`, '')
