@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { type TestContext, test } from 'node:test'
 import { failed, unreachable } from '../../../../lib/errors/problem.ts'
 import { reconnectable } from '../../../../lib/ssh/reconnect.ts'
 import { member } from '../../simulation/cluster-spec.ts'
@@ -8,10 +7,21 @@ import { fakeConnection } from '../../simulation/fake-hosts.ts'
 
 const host = member('etcd1', '10.0.0.11')
 const working = fakeConnection(host, () => 'answer')
-const slow = { ...working, query: (queries: string[]) => sleep(100).then(() => working.query(queries)) }
+
+/** A promise that waits for `release`. Like a running ssh, it keeps the process alive. */
+const held = <T>(t: TestContext, value: T) => {
+  const alive = setInterval(() => {}, 1000)
+  t.after(() => clearInterval(alive))
+  let release = () => {}
+  const promise = new Promise<T>(resolve => {
+    release = () => resolve(value)
+  })
+  return { promise, release }
+}
 
 test('a silent host is closed, and stays unreachable until a login works', async t => {
-  const silent = { ...slow, testLogin: () => sleep(100, undefined), close: t.mock.fn(async () => {}) }
+  const never = () => held(t, undefined as never).promise
+  const silent = { ...working, query: never, testLogin: never, close: t.mock.fn(async () => {}) }
   const logins = [silent, fakeConnection(host, unreachable('no route')), working]
   const connection = await reconnectable(async () => logins.shift()!, 0.01)
   await assert.rejects(connection.query(['clock']), { exit: 3 })
@@ -23,18 +33,21 @@ test('a silent host is closed, and stays unreachable until a login works', async
   assert.equal((await connection.query(['clock'])).get('clock'), 'answer')
 })
 
-test('reconnect does not wait for a slow login', async () => {
-  const slowLogin = sleep(200, working)
-  const logins = [fakeConnection(host, unreachable('no route')), slowLogin]
+test('reconnect does not wait for a slow login', async t => {
+  const slowLogin = held(t, working)
+  const logins = [fakeConnection(host, unreachable('no route')), slowLogin.promise]
   const connection = await reconnectable(async () => logins.shift()!, 0.001)
   await connection.reconnect?.()
   assert.ok(connection.unreachable)
-  await slowLogin
+  slowLogin.release()
   await connection.reconnect?.()
   assert.equal(connection.unreachable, undefined)
 })
 
-test('a slow query does not make a host unreachable while a login works', async () => {
+test('a slow query does not make a host unreachable while a login works', async t => {
+  const answer = held(t, await working.query(['clock']))
+  const testLogin = async () => void setImmediate(answer.release)
+  const slow = { ...working, query: () => answer.promise, testLogin }
   const connection = await reconnectable(async () => slow, 0.01)
   assert.equal((await connection.query(['clock'])).get('clock'), 'answer')
   assert.equal(connection.unreachable, undefined)
