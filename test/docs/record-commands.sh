@@ -125,7 +125,7 @@ part_members() {
 part_upgrade() {
   lab_up docs-commands --etcd 3.4.23
   runbook all --yes
-  lab up --name "$LAB" --etcd 3.5.30
+  lab up --name "$LAB" --etcd 3.5.16
   record 'From etcd 3.4 to 3.5:' 10-upgrade
 }
 

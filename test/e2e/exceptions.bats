@@ -25,7 +25,7 @@ has_key() { [ "$(ctl "$1" get /kept --print-value-only)" = yes ]; } # HOST
 
 @test '01, 02 and 04 do not upgrade a stopped cluster' {
   each systemctl stop etcd
-  set_version 3.5.30
+  set_version 3.5.16
   runbook 01-install
   run -0 runbook 02-unit
   [[ $output == *'etcd1 keeps etcd 3.4.23'* ]]
@@ -36,7 +36,7 @@ has_key() { [ "$(ctl "$1" get /kept --print-value-only)" = yes ]; } # HOST
 }
 
 @test 'after an outage, a half-done upgrade is still half done' {
-  set_version 3.5.30
+  set_version 3.5.16
   runbook 10-upgrade --canary --yes
   before=$(units)
   each systemctl stop etcd
@@ -49,7 +49,7 @@ has_key() { [ "$(ctl "$1" get /kept --print-value-only)" = yes ]; } # HOST
 }
 
 @test 'that upgrade is rolled back, also while its canary is down' {
-  each sh -c '! grep -q /3.5.30/ /etc/systemd/system/etcd.service || systemctl stop etcd'
+  each sh -c '! grep -q /3.5.16/ /etc/systemd/system/etcd.service || systemctl stop etcd'
   set_version 3.4.23
   run -0 runbook 10-upgrade --back --yes
   [[ $output == *'Skipped members that are down'*04-cluster* ]]

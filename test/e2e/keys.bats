@@ -118,9 +118,9 @@ until_question() {
 @test "an upgrade is rehearsed, and no member restarts" {
   [[ $(running) == *' 3.4.'* ]] || skip 'the test upgrades from etcd 3.4'
   before=$(pids && content)
-  wanted 3.5.30
+  wanted 3.5.16
   run -0 runbook 10-upgrade --rehearse
-  [[ $output == *'passed: etcd 3.5.30 served 2052 keys'* ]]
+  [[ $output == *'passed: etcd 3.5.16 served 2052 keys'* ]]
   [ "$(pids && content)" = "$before" ]
   no_scratch
 }

@@ -178,6 +178,13 @@ member_of() {
 # With versions of Patroni and etcd that can fail by chance, 04 warns or refuses. Then this test always fails.
 # bats test_tags=thorough
 @test "G4: PostgreSQL under Patroni stays writable while its member restarts, with authentication on" {
+  needs_current_patroni
+  # `lab up` writes a new inventory, with the version and its checksum.
+  inventory=$(<"$INVENTORY")
+  lab up --name "$LAB" --etcd "$ETCD_RUNBOOKS_ETCD"
+  checksum=$(grep sha256: "$INVENTORY")
+  sed "s/ version: .*/ version: $ETCD_RUNBOOKS_ETCD/; s/.* sha256: .*/$checksum/" <<<"$inventory" >"$INVENTORY"
+  runbook all --yes
   patroni_up "$ACCESS/pg-main" sid
   member=$(member_of "$(on pg1 patroni-node primary)")
   before=$(pids)

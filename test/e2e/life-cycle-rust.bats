@@ -13,4 +13,4 @@ load cluster/include.bash
 
 include life-cycle.bats
 
-create_lab() { lab_up_with_sudo "$@" --image testing; }
+create_lab() { needs testing rust-coreutils && lab_up_with_sudo "$@" --image testing; }

@@ -20,9 +20,10 @@ create_lab() {
 adapt_lab() { :; }
 
 setup_file() {
-  export TO=${ETCD_RUNBOOKS_ETCD:-3.5.30}
-  from=$(minor_before "$TO")
-  create_lab "e2e-$(basename "$BATS_TEST_FILENAME" .bats)" --etcd "$from" --lbs 0
+  export TO=${ETCD_RUNBOOKS_ETCD:-3.5.16}
+  FROM=$(minor_before "$TO") || FROM=$TO
+  export FROM
+  create_lab "e2e-$(basename "$BATS_TEST_FILENAME" .bats)" --etcd "$FROM" --lbs 0
   adapt_lab
   runbook all --yes
   start_writing --rate 10
@@ -41,6 +42,7 @@ member_id() { ctl "$1" endpoint status | cut -d, -f2; }
 voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sort | xargs; }
 
 @test "10-upgrade takes every member to the next minor version" {
+  [ "$FROM" != "$TO" ] || skip "needs a release in test/lab/mirror that can be upgraded to $TO"
   wanted "$TO"
   adapt_lab
   run -0 runbook 10-upgrade --yes

@@ -146,19 +146,19 @@ restore() { echo "09-restore --snapshot latest --confirm-cluster $LAB"; }
 @test 'H2: an inventory from before an upgrade puts no older version on stopped members' {
   # shellcheck disable=SC2034 # for each and all_serve
   MEMBERS='etcd2 etcd3 etcd4'
-  lab up --name "$LAB" --etcd 3.5.30
-  edit "s/^      version: .*/      version: 3.5.30/; s/^      sha256: .*/$(grep sha256: "$INVENTORY")/"
+  lab up --name "$LAB" --etcd 3.5.16
+  edit "s/^      version: .*/      version: 3.5.16/; s/^      sha256: .*/$(grep sha256: "$INVENTORY")/"
   as a 10-upgrade --yes
   commit upgraded
   back_to replaced
   before=$(files etcd2 etcd3 etcd4)
 
   on etcd2 systemctl stop etcd
-  refuses '*set etcd.version to 3.5.30*' 02-unit 08-backup
+  refuses '*set etcd.version to 3.5.16*' 02-unit 08-backup
   run -0 as b 08-backup --now --limit etcd3
   each systemctl stop etcd
   run ! as b status
-  refuses '*has the data of etcd 3.5.30*set etcd.version to 3.5.30*' '04-cluster --yes' 'all --yes' 01-install '10-upgrade --yes'
+  refuses '*has the data of etcd 3.5.16*set etcd.version to 3.5.16*' '04-cluster --yes' 'all --yes' 01-install '10-upgrade --yes'
   [ "$(files etcd2 etcd3 etcd4)" = "$before" ]
 
   git pull -q

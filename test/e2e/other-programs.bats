@@ -12,7 +12,10 @@ LISTS=/var/lib/apt/lists/lock ARCHIVES=/var/cache/apt/archives/lock DPKG=/var/li
 setup_file() {
   lab_up e2e-other-programs --image trixie --members 1 --etcd 3.5.16
   install_from_package
-  offer_from sid etcd-server etcd-client
+  if available sid etcd-server 3.5. && available etcd 3.5.17; then
+    offer_from sid etcd-server etcd-client
+    export HAS_NEWER_PACKAGE=1
+  fi
   offer_from trixie rust-coreutils
 }
 
@@ -52,6 +55,7 @@ owner() { on etcd1 stat -c '%U %a' /var/lib/etcd; }
 }
 
 @test "the tmpfiles rule of a newer etcd package changes no owner, at the upgrade or at a boot" {
+  [ -n "${HAS_NEWER_PACKAGE-}" ] || skip 'needs etcd-server 3.5.x from Debian sid'
   newest=$(on etcd1 apt-cache policy etcd-server | sed -n 's/ *Candidate: \([0-9.]*\).*/\1/p')
   sed -i "s/version: .*/version: $newest/" "$INVENTORY"
   run -0 runbook all --yes --allow-downtime
@@ -87,6 +91,7 @@ owner() { on etcd1 stat -c '%U %a' /var/lib/etcd; }
   ended 0
   [ -z "$(on etcd1 apt-mark showhold)" ]
   on lb1 test ! -e /usr/sbin/haproxy
+  [ -n "${HAS_NEWER_PACKAGE-}" ] || skip 'needs etcd-server 3.5.x from Debian sid'
   on etcd1 sh -c 'chown root /var/lib/etcd && systemd-tmpfiles --create etcd-server.conf'
   [ "$(owner)" = 'etcd 700' ]
 }

@@ -10,6 +10,7 @@ load clients/patroni.bash
 load pki/shorten.bash
 
 setup_file() {
+  needs_current_patroni
   lab_up e2e-renew-patroni --lbs 0
   export FOLDER=$ROOT/test/lab/pki/$LAB/access/pg
   echo '    access: { pg: { patroni: /service/ } }' >>"$INVENTORY"

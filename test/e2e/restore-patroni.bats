@@ -21,6 +21,7 @@ teardown() {
 with_patroni() {
   local suites=([3]=bookworm [4]=sid) authentication=([3]=false [4]=true) modes=("${@:2}")
   if ! grep -qsx "$1" "$BATS_FILE_TMPDIR/version"; then
+    [ "$1" = 3 ] || needs_current_patroni
     lab_up "$LAB" --members 1 --lbs 0
     sed -i "/^    members:\$/i\\    authentication: ${authentication[$1]}\n    access: { pg: { patroni: /service/ } }" "$INVENTORY"
     runbook all --yes

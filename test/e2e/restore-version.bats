@@ -8,7 +8,7 @@ load cluster/checks.bash
 load cluster/cluster.bash
 
 setup_file() {
-  lab_up e2e-restore-version --lbs 0 --etcd 3.5.30
+  lab_up e2e-restore-version --lbs 0 --etcd 3.5.16
   runbook all --yes
   ctl etcd1 put /from snapshot
   runbook 08-backup --now
@@ -38,7 +38,7 @@ break_restored() {
 }
 
 @test "a snapshot of a newer etcd is refused, even without a manifest and with its version in the inventory" {
-  wanted 3.5.30
+  wanted 3.5.16
   before=$(pids)
   run -5 restore
   [[ $output == *'saved by etcd 3.5, but'*'3.4.23'*'zx runbooks/10-upgrade.ts'* ]]
@@ -84,7 +84,7 @@ break_restored() {
   each sh -c 'systemctl stop etcd && rm -rf /var/lib/etcd/*.etcd'
   run -5 restore --set-up
   [[ $output == *'set etcd.version to 3.5.'* && $output != *01-install.ts* ]]
-  wanted 3.5.30
+  wanted 3.5.16
   bash -ec "$(printed '.*09-restore.ts .*--set-up') --confirm-cluster $LAB" </dev/null
   all_serve
   [ "$(value)" = snapshot ]

@@ -16,7 +16,7 @@ teardown_file() { lab_down; }
 
 @test "an upgrade takes a new snapshot on the old version, and the next backup keeps it" {
   ctl etcd1 put /before yes
-  wanted 3.5.30
+  wanted 3.5.16
   runbook 10-upgrade --yes
   each systemctl start etcd-backup
   run -0 each sh -c 'cat /var/backups/etcd/*/*.json'

@@ -22,15 +22,13 @@ teardown_file() {
 setup() { RUN=''; }
 teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }
 
-# newest MINOR: finds the newest archive in the mirror, or skips the test
+# newest MINOR: finds its newest release, and a 3.5 that can be upgraded. Otherwise it skips the test
 newest() {
-  local found
-  found=$(cd "${ETCD_RUNBOOKS_ARCHIVES:-$ROOT/test/lab/mirror}" 2>/dev/null && printf '%s\n' etcd-v"$1".*-linux-"$(dpkg --print-architecture)".tar.gz | sort -V | tail -n 1) || :
-  NEWEST=$(sed -n 's/^etcd-v\([0-9.]*\)-.*/\1/p' <<<"$found")
-  [ -n "$NEWEST" ] || skip "no archive of etcd $1 in test/lab/mirror"
+  needs etcd 3.5.26 && LATE_3_5=$FOUND
+  needs etcd "$1.0" && NEWEST=$FOUND
 }
 
-# In the inventory's format: 3.5.30
+# In the inventory's format: 3.5.16
 versions() { running | sed 's/^etcd Version: //'; }
 
 # upgraded [FLAG…]: upgrades under load, and checks that no write is lost and reruns change nothing
@@ -46,14 +44,14 @@ upgraded() {
 }
 
 @test "F7 F8: one follower is upgraded as a canary, and rolled back" {
-  wanted 3.5.30
+  wanted 3.5.16
   run -5 runbook all --yes
   [[ $output == *'zx runbooks/10-upgrade.ts'* ]]
   start_writing
   runbook 10-upgrade --canary --yes
   run -5 runbook all --yes
   [[ $output == *'An upgrade is not finished'* ]]
-  [ "$(versions | paste -sd' ')" = '3.4.23 3.5.30' ]
+  [ "$(versions | paste -sd' ')" = '3.4.23 3.5.16' ]
   run -0 runbook status
   [[ $output == *'10-upgrade.ts'*'--back'* ]]
   # The canary's backup must send nothing that etcd 3.4 cannot apply.
@@ -92,7 +90,7 @@ upgraded() {
   wanted "$NEWEST"
   run -5 runbook 10-upgrade --yes
   [[ $output == *'etcd 3.5.16 is too old'* ]]
-  wanted 3.5.30
+  wanted "$LATE_3_5"
   runbook all --yes
   wanted "$NEWEST"
   upgraded
@@ -109,7 +107,7 @@ upgraded() {
   newest 3.6
   wanted "$NEWEST"
   upgraded --back
-  wanted 3.5.30
+  wanted "$LATE_3_5"
   upgraded --back
 }
 

@@ -1,5 +1,6 @@
 #!/bin/sh
 # bootstrap.sh [EXTRA_PACKAGE…] installs missing Debian packages and npm modules. Safe to run again, or in parallel.
+# With --lab-optional, a Linux machine that cannot run the lab gets only the npm modules.
 set -eu
 umask 022
 PATH=$PATH:/usr/sbin:/sbin
@@ -10,8 +11,16 @@ stop() {
   exit 2
 }
 
-[ "$(id -u)" = 0 ] || stop 'This needs root: it installs packages and starts machines. Run it again with sudo, or as root.'
-command -v apt-get >/dev/null || stop 'This needs Debian 12 or 13: there is no apt-get here.'
+why_no_lab=$(sh test/lab/why-no-lab.sh)
+if [ "${1-}" = --lab-optional ] && [ "$(uname -s)" = Linux ]; then
+  shift
+elif [ -n "$why_no_lab" ]; then
+  stop "The lab cannot run here: $why_no_lab." \
+    'It needs root on a machine or a VM with Debian 12 or 13. Nothing was installed.' '' \
+    'To set up your own hosts, which needs no lab: "Quick start" in README.md' \
+    'To read a recorded run: docs/onboarding.md' \
+    'To run the tests that need no lab, on Linux: npm test'
+fi
 command -v node >/dev/null || stop 'Node.js is missing. Install version 20.6 or newer, with npm, and run this again.'
 command -v npm >/dev/null || stop 'npm is missing. Install it (Debian: apt-get install npm) and run this again.'
 major=$(node -p 'process.versions.node.split(".")[0]')
@@ -39,7 +48,7 @@ install() {
 }
 
 lacking=$(missing | tr '\n' ' ')
-if [ -n "$lacking" ]; then
+if [ -n "$lacking" ] && [ -z "$why_no_lab" ]; then
   echo "Installing Debian packages: $lacking"
   # An old package list may name deleted files, so update it and retry.
   # shellcheck disable=SC2086 # a list of names

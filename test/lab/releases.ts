@@ -3,15 +3,17 @@ import { existsSync, readdirSync } from 'node:fs'
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { $, which } from 'zx'
 import { usage } from '../../lib/errors/problem.ts'
-import { compareVersions } from '../../runbooks/etcd/inventory/releases.ts'
+import { compareVersions, minor } from '../../runbooks/etcd/inventory/releases.ts'
 import { privateApt } from './archive.ts'
 import { cached } from './cache.ts'
 import { CACHE, OFFICIAL, ROOT } from './paths.ts'
 import type { Image } from './settings.ts'
 
-/** The Debian suites that have etcd, with the version if it is fixed. */
+/** The etcd of Debian's stable suites. These versions never change. */
 const SUITES: Record<string, string> = { '3.4.23': 'bookworm', '3.5.16': 'trixie' }
-const NEWEST = 'sid'
+const DEFAULT = '3.5.16'
+/** The minor version of glibc in Debian 12, the default image. */
+const GLIBC = 36
 /** Debian's builds need glibc 2.34, which Debian 11 lacks. This is conda-forge's newest build, and it runs there. */
 const PORTABLE = '3.4.16'
 
@@ -23,24 +25,45 @@ export const architecture = async (): Promise<string> => (await $`dpkg --print-a
 
 /**
  * The archive of an etcd version, from test/lab/mirror, Debian or conda-forge.
- * The default is the version in ETCD_RUNBOOKS_ETCD, or else Debian's newest.
+ * The default is the version in ETCD_RUNBOOKS_ETCD, or else Debian 13's.
  * @throws Problem exit 2
  */
-export const release = async (version = process.env['ETCD_RUNBOOKS_ETCD'] || undefined): Promise<Release> => {
+export const release = async (version = process.env['ETCD_RUNBOOKS_ETCD'] || DEFAULT): Promise<Release> => {
   const arch = await architecture()
-  const official = version && `${OFFICIAL}/${archiveName(version, arch)}`
-  if (official && existsSync(official)) return describe(version, arch, official)
+  const official = `${OFFICIAL}/${archiveName(version, arch)}`
+  if (existsSync(official)) return describe(version, arch, official)
   if (version === PORTABLE)
     return describe(version, arch, `${await fromCondaForge(arch)}/${archiveName(version, arch)}`)
-  const suite = version === undefined ? NEWEST : (SUITES[version] ?? NEWEST)
-  const directory = await fromDebian(suite, arch)
-  const made = (await readFile(`${directory}/version`, 'utf8')).trim()
-  if (version !== undefined && version !== made)
+  const suite = SUITES[version] ?? 'sid'
+  const inSid = suite === 'sid' ? await versionsInSid() : []
+  if (suite === 'sid' && !inSid.includes(version))
     throw usage(`There is no etcd ${version} for the lab.`, {
-      because: `Debian has ${[...Object.keys(SUITES), made].join(', ')}`,
+      because: `Debian has ${[...Object.keys(SUITES), ...inSid].join(', ')}`,
       next: `put ${archiveName(version, arch)} into ${OFFICIAL.replace(ROOT, '')}, or choose another version`,
     })
-  return describe(made, arch, `${directory}/${archiveName(made, arch)}`)
+  return describe(version, arch, `${await fromDebian(suite, arch)}/${archiveName(version, arch)}`)
+}
+
+/** Empty if Debian sid is out of reach, has no etcd, or has one that the lab's hosts cannot run. */
+const versionsInSid = async (): Promise<string[]> =>
+  fromDebian('sid', await architecture()).then(
+    async directory => [(await readFile(`${directory}/version`, 'utf8')).trim()],
+    () => [],
+  )
+
+/** The newest patch release from `oldest` on. Debian sid is asked only if test/lab/mirror has none. @throws Problem exit 2 */
+export const newestPatch = async (oldest: string): Promise<string> => {
+  const fits = (version: string) => minor(version) === minor(oldest) && compareVersions(version, oldest) >= 0
+  const found = (await versionsInMirror()).findLast(fits) ?? (await versionsInSid()).find(fits)
+  if (found) return found
+  throw usage(`needs etcd ${oldest} or a later ${minor(oldest)} in test/lab/mirror`)
+}
+
+const versionsInMirror = async (): Promise<string[]> => {
+  const arch = await architecture()
+  return names(OFFICIAL)
+    .flatMap(name => versionIn(name, arch) ?? [])
+    .sort(compareVersions)
 }
 
 /** All existing archives. Those in test/lab/mirror come last, so they take precedence. */
@@ -55,10 +78,9 @@ export const releasesAtHand = async (): Promise<Release[]> => {
 
 /** The versions that run on an image, oldest first. */
 export const versionsAtHand = async (image: Image): Promise<string[]> => {
-  const arch = await architecture()
-  const official = names(OFFICIAL).flatMap(name => versionIn(name, arch) ?? [])
+  const official = await versionsInMirror()
   const portable = (await which('micromamba', { nothrow: true })) ? [PORTABLE] : []
-  const built = image === 'bullseye' ? portable : [...Object.keys(SUITES), (await release()).version]
+  const built = image === 'bullseye' ? portable : [...Object.keys(SUITES), ...(await versionsInSid())]
   return [...new Set([...built, ...official])].sort(compareVersions)
 }
 
@@ -99,6 +121,9 @@ const fromDebian = (suite: string, arch: string): Promise<string> =>
     const server = debs.find(name => name.startsWith('etcd-server'))!
     const full = (await $({ cwd: work })`dpkg-deb -f ${server} Version`).stdout.trim()
     const version = full.replace(/^\d+:/, '').replace(/[-+~].*$/, '')
+    const depends = (await $({ cwd: work })`dpkg-deb -f ${server} Depends`).stdout
+    if (Number(/libc6 \(>= 2\.(\d+)/.exec(depends)?.[1]) > GLIBC)
+      throw usage(`The etcd of Debian ${suite} needs a newer glibc than Debian 12 has.`)
     await pack(directory, 'unpacked/usr/bin', version, arch)
   })
 

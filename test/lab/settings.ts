@@ -10,7 +10,7 @@ export type Settings = {
   lbs: number
   /** The image for new hosts. A lab can mix images. */
   image: Image
-  /** The version in the inventory. The default is Debian's newest 3.5. */
+  /** The version in the inventory. The default is Debian 13's. */
   etcd?: string
   /** The login user. A user other than root gets sudo. */
   user: string

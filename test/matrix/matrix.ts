@@ -21,7 +21,7 @@ const HELP = `Tests each available etcd version on Debian 12, and one version on
   npm run matrix -- --what restore      run one file of test/matrix
   KEEP_LAB=1 npm run matrix -- …        keep the labs for debugging
 
-Versions: Debian's own (3.4.23, 3.5.16, the newest 3.5), and every official archive in test/lab/mirror.
+Versions: Debian's own (3.4.23, 3.5.16, and sid's if it runs), and every official archive in test/lab/mirror.
 Debian 11 cannot run Debian's builds. With micromamba installed, it gets conda-forge's 3.4.16.`
 
 const root = new URL('../..', import.meta.url).pathname

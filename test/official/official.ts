@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { $ } from 'zx'
 import { wordsAfter } from '../../lib/cli/argv.ts'
 import { usage } from '../../lib/errors/problem.ts'
+import { attempt } from '../../lib/util/functions.ts'
 import { archiveUrl } from '../../runbooks/etcd/install/release.ts'
 import { type Architecture, expectedSha256 } from '../../runbooks/etcd/inventory/checksums.ts'
 import { RELEASES_URL } from '../../runbooks/etcd/inventory/cluster.ts'
@@ -13,6 +14,7 @@ import { complain, doing } from '../lab/tell.ts'
 import { runBats } from '../runner/bats.ts'
 import { asked, parseOptions, VALUE } from '../runner/command-line.ts'
 import { useCleanEnvironment } from '../runner/environment.ts'
+import { skipLines } from '../runner/failures.ts'
 import { download } from './download.ts'
 
 const HELP = `Downloads the official archive of etcd ${DEFAULT_VERSION} into test/lab/mirror, and checks it against the built-in checksum.
@@ -40,6 +42,8 @@ const options = asked(HELP, () => {
 
 $.cwd = ROOT
 
+/** The life cycle starts with this release, where its checksum is built in. */
+const UPGRADED = '3.5.33'
 const isStandIn = Boolean(options.sha256)
 const version = options.etcd || DEFAULT_VERSION
 const arch = (await architecture()) as Architecture
@@ -50,6 +54,12 @@ const directory = isStandIn ? mkdtempSync(`${tmpdir()}/etcd-stand-in-`) : OFFICI
 try {
   const sha256 = options.sha256 || expectedSha256({ etcd: { version, sha256: {} } }, arch)
   await doing(`Download etcd ${version}, and check its sha256`, arch, () => download(url, sha256, directory))
+  const earlier =
+    !isStandIn && attempt(() => expectedSha256({ etcd: { version: UPGRADED, sha256: {} } }, arch))
+  if (earlier)
+    await doing(`Download etcd ${UPGRADED}, for the upgrade`, arch, () =>
+      download(archiveUrl(options.url || RELEASES_URL, UPGRADED, arch), earlier, directory),
+    )
   console.log('Running all.ts, a backup, a restore and the life cycle test. This takes a few minutes.')
   let passed = 0
   let failed = 0
@@ -63,6 +73,7 @@ try {
       STAND_IN: isStandIn ? '1' : '',
     })
     if (result.failed) console.log(`${result.output}\nThe whole output is in test/results/${name}.log`)
+    for (const line of skipLines(result.skipped)) console.log(line)
     passed += result.passed
     failed += result.failed
   }

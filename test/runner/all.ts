@@ -1,7 +1,8 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { $, chalk } from 'zx'
+import { $, chalk, which } from 'zx'
 import { wordsAfter } from '../../lib/cli/argv.ts'
+import { usage } from '../../lib/errors/problem.ts'
 import { limiter } from '../../lib/util/functions.ts'
 import { image } from '../lab/image.ts'
 import { ROOT } from '../lab/paths.ts'
@@ -11,6 +12,7 @@ import { hashOf } from '../reliability/random.ts'
 import { endToEndTests, fromJunit, type Result, runEndToEnd, textOf } from './bats.ts'
 import { asked } from './command-line.ts'
 import { useCleanEnvironment } from './environment.ts'
+import { skipLines } from './failures.ts'
 import { cleanUpOnSignal } from './interrupt.ts'
 import { HELP, partOf } from './selection.ts'
 import { codeTried } from './tested-commit.ts'
@@ -33,6 +35,17 @@ const all: Result[] = []
 $.verbose = false
 $.nothrow = true
 $.cwd = ROOT
+
+const whyNoLab = (await $({ quiet: true })`sh test/lab/why-no-lab.sh`).stdout.trim()
+const usesLabs = !whyNoLab && part !== 'unit' && part !== 'reliability'
+/** The reason for each test that does not start. */
+const skipped: string[] = []
+if (whyNoLab && !['all', 'unit'].includes(part))
+  process.exit(complain(usage(`These tests need a lab, but ${whyNoLab}.`, { next: 'npm test' })))
+if (whyNoLab && part === 'all') {
+  console.log(`The end-to-end tests are skipped: ${whyNoLab}.`)
+  skipped.push(...tests.filter(test => !test.thorough).map(() => `needs a lab, but ${whyNoLab}`))
+}
 
 const clock = () => {
   const seconds = Math.round((performance.now() - began) / 1000)
@@ -61,9 +74,19 @@ const check = (name: string, ...command: string[]) =>
     return { passed: 1 - failed, failed, output, notes: [], tests: [] }
   })
 
+const lint = async () => {
+  if (await which('shellcheck', { nothrow: true })) return check('lint', 'npm', 'run', '--silent', 'lint')
+  skipped.push('needs shellcheck')
+  await check('lint, without shell scripts', 'npx', 'biome', 'check', '.')
+}
+
 const unit = () =>
   told('unit tests', 'npm test -- unit', () =>
-    runUnitTests({ reports: results, killAt: part === 'thorough' ? 'all' : undefined }),
+    runUnitTests({
+      reports: results,
+      maySkip: Boolean(whyNoLab),
+      killAt: part === 'thorough' ? 'all' : undefined,
+    }),
   )
 
 /** Builds the host images, unless they are cached. */
@@ -96,16 +119,14 @@ const inOneCluster = async () => {
 // Parts can run in parallel.
 if (part === 'all') rmSync(results, { recursive: true, force: true })
 mkdirSync(results, { recursive: true })
-const checks = (part === 'all' ? ['types', 'lint'] : []).map(name =>
-  check(name, 'npm', 'run', '--silent', name),
-)
-if (part !== 'unit' && part !== 'reliability') {
+const checks = part === 'all' ? [check('types', 'npm', 'run', '--silent', 'types'), lint()] : []
+if (usesLabs) {
   const { version } = await release().catch(error => process.exit(complain(error)))
   console.log(`The labs run etcd ${version}, unless a test needs a specific version.`)
 }
 // The labs often wait, and the unit tests use that time.
 const unitTests = ['all', 'unit', 'thorough'].includes(part) ? unit() : undefined
-if (part === 'all' || part === 'thorough') await furnished()
+if (usesLabs && (part === 'all' || part === 'thorough')) await furnished()
 // Node needs a tenth of a second to load these CAs at each start. All downloads of these tests are cached by now.
 if (part === 'all') delete process.env['NODE_EXTRA_CA_CERTS']
 const onLabs = files
@@ -121,7 +142,7 @@ if (isAll) onLabs.unshift(inOneCluster)
 if (part === 'reliability') onLabs.push(reliability)
 // More parallel labs only slow each other down.
 const turn = limiter(part === 'thorough' ? 2 : Math.floor(cores / 2) + 1)
-await Promise.all([...checks, unitTests, ...onLabs.map(turn)])
+await Promise.all([...checks, unitTests, ...(whyNoLab ? [] : onLabs.map(turn))])
 
 const slowest = all
   .flatMap(result => result.tests)
@@ -132,5 +153,6 @@ for (const { seconds, file, name } of slowest)
   console.log(`${`${Math.round(seconds)} s`.padStart(7)}  ${file}: ${name}`)
 const sum = (of: 'passed' | 'failed') => all.reduce((total, result) => total + result[of], 0)
 console.log(`\n${clock().trim()} in all`)
+for (const line of skipLines([...all.flatMap(result => result.skipped ?? []), ...skipped])) console.log(line)
 console.log(`${sum('passed')} passed, ${sum('failed')} failed`)
-process.exitCode = sum('failed') || !sum('passed') ? 1 : 0
+process.exitCode = sum('failed') || !all.length ? 1 : 0

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import { basename } from 'node:path'
 import { $ } from 'zx'
 import { ROOT } from '../lab/paths.ts'
-import { batsFailure } from './failures.ts'
+import { batsFailure, skipsIn } from './failures.ts'
 import { readJunit, type Tested } from './junit.ts'
 
 /** The result of a group of tests. `output` is empty if all passed. `notes` come from passing tests. */
@@ -13,6 +13,8 @@ export type Result = {
   /** The command that repeats only the failed tests. */
   again?: string
   notes: string[]
+  /** The reason of each skipped test. */
+  skipped?: string[]
   tests: Tested[]
 }
 
@@ -79,7 +81,7 @@ export const runBats = async (
   rmSync(directory, { recursive: true, force: true })
   writeFileSync(`${directory}.log`, `${stdout}${stderr}`)
   const result = fromJunit(textOf(report), exitCode, batsFailure(`${stdout}${stderr}`))
-  return { ...result, notes: exitCode === 0 ? (stdout.match(/^# .*/gm) ?? []) : [] }
+  return { ...result, skipped: skipsIn(stdout), notes: exitCode === 0 ? (stdout.match(/^# .*/gm) ?? []) : [] }
 }
 
 /** Runs a file of test/e2e; its report is in test/results. */

@@ -44,10 +44,10 @@ export const unitFailures = (tap: string, killedAfter?: number): string[] => {
 /** The files with a failed test. Each file is a top-level suite. */
 export const failedFiles = (tap: string): string[] => tap.match(/(?<=^not ok \d+ - ).*\.test\.ts$/gm) ?? []
 
-/** The number of skipped tests for each reason. */
-export const unitSkips = (tap: string): Map<string, number> => {
-  const skips = new Map<string, number>()
-  for (const [, reason = 'has no reason'] of tap.matchAll(/^ *ok \d+ - .* # SKIP(?: (.+))?$/gm))
-    skips.set(reason, (skips.get(reason) ?? 0) + 1)
-  return skips
-}
+/** The reason of each skipped test, from the TAP output of Node or bats. */
+export const skipsIn = (tap: string): string[] =>
+  [...tap.matchAll(/^ *ok \d+ .* # skip(?: (.+))?$/gim)].map(([, reason = 'has no reason']) => reason)
+
+/** One line for each reason: `3 skipped: needs root`. */
+export const skipLines = (reasons: string[] = []): string[] =>
+  [...new Set(reasons)].map(reason => `${reasons.filter(one => one === reason).length} skipped: ${reason}`)

@@ -3,6 +3,7 @@ import { wordsAfter } from '../../lib/cli/argv.ts'
 import { usage } from '../../lib/errors/problem.ts'
 import { asked } from './command-line.ts'
 import { useCleanEnvironment } from './environment.ts'
+import { skipLines } from './failures.ts'
 import { cleanUpOnSignal } from './interrupt.ts'
 import { runUnitTests } from './unit-tests.ts'
 
@@ -21,7 +22,7 @@ const paths = asked(HELP, () => {
 })
 
 if (!paths) console.log('Running all unit tests. This takes about four minutes on two cores.')
-const { passed, failed, output, again, notes } = await runUnitTests({ paths, maySkip: true })
+const { passed, failed, output, again, skipped } = await runUnitTests({ paths, maySkip: true })
 if (failed) console.log(`${output}\nagain: ${again}`)
-console.log([...notes, `${passed} passed, ${failed} failed`].join('\n'))
+console.log([...skipLines(skipped), `${passed} passed, ${failed} failed`].join('\n'))
 process.exitCode = failed ? 1 : 0

@@ -11,7 +11,7 @@ npm test -- reliability              run the reliability sample
 
 The last line is: N passed, N failed. The exit code is 0 only if no test failed.
 With another etcd from test/lab/mirror: ETCD_RUNBOOKS_ETCD=VERSION npm test -- e2e/members.bats
-Without root: npm run test:unit
+On a machine that cannot run the lab, npm test skips the end-to-end tests, and prints why.
 Longer suites: npm run matrix (every etcd version and Debian release), npm run reliability`
 
 /** A part of the tests: all of them, one kind, or one end-to-end file. */

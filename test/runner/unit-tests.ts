@@ -5,7 +5,7 @@ import { $ } from 'zx'
 import { commandLine } from '../../lib/util/quote.ts'
 import { ROOT } from '../lab/paths.ts'
 import { fromJunit, type Result, textOf } from './bats.ts'
-import { failedFiles, unitFailures, unitSkips } from './failures.ts'
+import { failedFiles, skipsIn, unitFailures } from './failures.ts'
 
 /** bootstrap.sh does not install these programs, because their packages start a service. */
 const OPTIONAL = ['needs haproxy', 'needs promtool']
@@ -54,13 +54,11 @@ export const runUnitTests = async ({
   )
   rmSync(folder, { recursive: true })
 
-  const skips = [...unitSkips(ended.map(({ stdout }) => stdout).join(''))]
-  const forbidden = skips.filter(([reason]) => !maySkip && !OPTIONAL.includes(reason))
+  const skipped = ended.flatMap(({ stdout }) => skipsIn(stdout))
+  const forbidden = [...new Set(skipped)].filter(reason => !maySkip && !OPTIONAL.includes(reason))
   const failures = [
     ...ended.flatMap(({ failures }) => failures),
-    ...forbidden.map(
-      ([reason]) => `npm test must not skip a test that ${reason}. See test/lab/bootstrap.sh.`,
-    ),
+    ...forbidden.map(reason => `npm test must not skip a test that ${reason}. See test/lab/bootstrap.sh.`),
   ]
   const result = fromJunit(
     ended.map(({ xml }) => xml).join(''),
@@ -71,5 +69,5 @@ export const runUnitTests = async ({
   // An uncaught error or a timeout belongs to no file.
   const repeated = failed.length ? failed : paths.map(path => relative(ROOT, path))
   const again = `${killAt === 'all' ? 'KILL_AT=all ' : ''}npm run test:unit -- ${commandLine(repeated)}`
-  return { ...result, again, notes: skips.map(([reason, count]) => `${count} skipped: ${reason}`) }
+  return { ...result, again, skipped }
 }

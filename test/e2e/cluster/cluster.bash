@@ -35,12 +35,12 @@ exposure() {
 # wanted VERSION: the inventory names it, and the mirror has it.
 wanted() { lab up --name "$LAB" --etcd "$1"; }
 
-# minor_before VERSION: prints Debian's release of the previous minor version
+# minor_before VERSION: prints a release that can be upgraded to this version. Fails if the lab has none
 minor_before() {
   case $1 in
     3.5.*) echo 3.4.23 ;;
-    3.6.*) echo 3.5.30 ;;
-    *) echo "Debian has no etcd that can be upgraded to $1." >&2 && return 1 ;;
+    3.6.*) available etcd 3.5.26 && echo "$FOUND" ;;
+    *) return 1 ;;
   esac
 }
 

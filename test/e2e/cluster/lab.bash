@@ -31,7 +31,16 @@ lab_up_with_sudo() {
 }
 
 # KEEP_LAB=1 keeps the lab, for debugging or for the next file.
-lab_down() { [ -n "${KEEP_LAB-}" ] || lab down --name "$LAB"; }
+lab_down() { [ -n "${KEEP_LAB-}" ] || [ -z "${LAB-}" ] || lab down --name "$LAB"; }
+
+# available WORDS…: see test/lab/available.ts. Sets FOUND to the version, or fails and sets it to the reason
+available() { FOUND=$(cd "$ROOT" && set -o pipefail && node --import tsx test/lab/available.ts "$@" | tail -n 1); }
+
+# needs WORDS…: the same, but it skips the test. In setup_file, it skips the file
+needs() { available "$@" || skip "$FOUND"; }
+
+# needs_etcd OLDEST: later labs run at least this patch release, unless the caller has chosen a version
+needs_etcd() { [ -n "${ETCD_RUNBOOKS_ETCD-}" ] || { needs etcd "$1" && export ETCD_RUNBOOKS_ETCD=$FOUND; }; }
 
 # on HOST COMMAND…: runs over ssh as the inventory's user, or as root if sudo needs a password. Preserves the arguments and the exit code.
 on() {

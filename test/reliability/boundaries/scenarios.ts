@@ -91,7 +91,7 @@ export const upgrade: Scenario = {
   rollsBack: true,
   prepare: async ({ lab }) => {
     // This writes the version into the inventory.
-    await program(`${ROOT}bin/zx`, [`${ROOT}test/lab/lab.ts`, 'up', '--name', lab.name, '--etcd', '3.5.30'])
+    await program(`${ROOT}bin/zx`, [`${ROOT}test/lab/lab.ts`, 'up', '--name', lab.name, '--etcd', '3.5.16'])
     return { book: '10-upgrade', flags: ['--yes'] }
   },
 }

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { newestPatch } from '../../lab/releases.ts'
 import { outputOf, runToEnd, WAIT } from '../run.ts'
 import { putMegabytes, shell } from '../testbed.ts'
 import type { Program } from './client.ts'
@@ -50,7 +51,10 @@ export const OPERATIONS: Operation[] = [
     id: 'patch',
     title: '`all`: a patch release',
     isPrerequisite: true,
-    run: ({ setVersion, apply }) => setVersion('3.5.30').then(() => apply('all')),
+    run: ({ setVersion, apply }) =>
+      newestPatch('3.5.26')
+        .then(setVersion)
+        .then(() => apply('all')),
   },
   ...(process.env['ETCD_RUNBOOKS_ETCD']?.startsWith('3.6.') ? [secondUpgrade] : []),
   {

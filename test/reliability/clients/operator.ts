@@ -89,7 +89,7 @@ export const operatorOf = (testbed: Testbed, clients: Started[]) => {
     writeFileSync(lab.inventory, text.replace(pattern, replacement))
   }
 
-  /** The default is Debian's newest version. */
+  /** The default is the version of the labs. */
   const setVersion = async (wanted?: string) => {
     const { version, architecture, sha256 } = await release(wanted)
     await publish(existing(lab.name))

@@ -13,15 +13,12 @@ const PACKAGES = ['patroni', 'postgresql-15', 'python3-etcd', 'python3-idna']
 const UNUSED = /^(libllvm|libz3|locales|libc-l10n|(lib)?perl)/
 
 /** The disk of a Patroni host: Debian's packages, unpacked on top of the lab's image. Nothing is installed here. */
-export const patroniDisk = async () => ({
+export const patroniDisk = async (suite: PatroniSuite) => ({
   image: 'bookworm' as const,
-  layer: await cached('layers/patroni', 'Unpack Patroni and PostgreSQL', async layer => {
+  layer: await cached(`layers/patroni-${suite}`, 'Unpack Patroni and PostgreSQL', async layer => {
     const { root } = await image('bookworm')
     const work = `${layer}/work`
-    const [stable, sid] = await Promise.all([
-      privateApt('bookworm', `${work}/bookworm`),
-      privateApt('sid', `${work}/sid`),
-    ])
+    const stable = await privateApt('bookworm', `${work}/bookworm`)
     stable.push('-o', `Dir::State::status=${root}/var/lib/dpkg/status`)
     const plan = await $`apt-get ${stable} --simulate --no-install-recommends install ${PACKAGES}`
     const needed = plan.stdout
@@ -42,8 +39,11 @@ export const patroniDisk = async () => ({
       await symlink(`usr/${name}`, `${layer}/${name}`)
     }
     await unpack(stable, needed, layer)
-    await unpack(stable, ['patroni'], `${layer}/opt/patroni/bookworm`)
-    await unpack(sid, ['patroni/sid'], `${layer}/opt/patroni/sid`)
+    await unpack(
+      await privateApt(suite, `${work}/${suite}`),
+      [`patroni/${suite}`],
+      `${layer}/opt/patroni/${suite}`,
+    )
     await rm(work, { recursive: true })
   }),
 })

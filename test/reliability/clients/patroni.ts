@@ -47,7 +47,7 @@ export const patroniCluster = (lab: string, scope: string) => {
   return {
     /** `folder` has a patroni.yml, and the files that it expects in /etc/patroni/etcd. */
     start: async (folder: string, suite: PatroniSuite) => {
-      await addClients(lab, [...nodes], await patroniDisk())
+      await addClients(lab, [...nodes], await patroniDisk(suite))
       await onBoth(
         ['install', '/dev/stdin', SCRIPT],
         readFileSync(new URL('patroni-node.sh', import.meta.url), 'utf8'),

@@ -1,15 +1,19 @@
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
 import { memoize } from '../../../lib/util/functions.ts'
+import { ROOT } from '../../lab/paths.ts'
 
-const has = memoize((need: string) => {
+const PROBES: Record<string, string> = {
   // Root in a container may be unable to mount.
-  const [program, ...words] =
-    need === 'root' ? ['unshare', '--mount', 'true'] : ['sh', '-c', `command -v ${need}`]
-  return spawnSync(program!, words).status === 0
-})
+  root: 'unshare --mount true',
+  lab: '[ -z "$(sh test/lab/why-no-lab.sh)" ]',
+}
 
-/** The options of a test that needs `root` or these programs. `npm run test:unit` skips it without them, and `npm test` fails. */
+const has = memoize(
+  (need: string) => spawnSync('sh', ['-c', PROBES[need] ?? `command -v ${need}`], { cwd: ROOT }).status === 0,
+)
+
+/** The options of a test that needs `root`, the `lab` or these programs. Where the lab can run, `npm test` allows no skip. */
 export const needs = (...wanted: string[]): { skip: string | false } => {
   const missing = wanted.find(need => !has(need))
   return { skip: missing ? `needs ${missing}` : false }

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ROOT } from '../../lab/paths.ts'
 import { textOf } from '../../runner/bats.ts'
-import { unitFailures, unitSkips } from '../../runner/failures.ts'
+import { skipsIn, unitFailures } from '../../runner/failures.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 
 test('a file that fails does not stop the next files, and uncaught errors and skips are reported', () => {
@@ -31,7 +31,7 @@ test('a file that fails does not stop the next files, and uncaught errors and sk
   const { status, stdout, stderr } = spawnSync(process.execPath, words, { cwd: ROOT, env, encoding: 'utf8' })
   assert.equal(status, 1)
   assert.match(unitFailures(stdout).join(), /at load.*in a hook.*uncaught/s)
-  assert.deepEqual([...unitSkips(stdout)], [['needs root', 1]])
+  assert.deepEqual(skipsIn(stdout), ['needs root'])
   assert.doesNotMatch(stderr, /MockTimers/)
 })
 
