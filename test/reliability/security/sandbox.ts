@@ -1,7 +1,7 @@
 import type { Case } from '../case.ts'
 import { asRoot, type Fixture } from './fixture.ts'
 
-/** The highest allowed ratings of `systemd-analyze security`. See docs/decisions/021-how-narrow-services-are.md. */
+/** The highest allowed ratings of `systemd-analyze security`. See docs/decisions/021-service-sandboxes.md. */
 const MOST: [host: string, unit: string, most: number][] = [
   ['etcd1', 'etcd.service', 1.2],
   ['etcd1', 'etcd-backup.service', 1.2],
