@@ -20,7 +20,7 @@ export async function checkNewCluster(run: Run<'plaintext' | 'new-cluster' | 're
 }
 
 /** The checks of 00-preflight leave no trace on the hosts, so they can run a second time here. */
-export async function checkAndSetUpHosts(run: Run<'plaintext'>) {
+export async function runPreflight(run: Run<'plaintext'>) {
   if (run.hasIncluded(preflight)) return
   if (!(await lacksCertificates(run)) && !(await hostsWhere(run.hosts, lacksNamesOrFirewall)).length) return
   await run.report(notice('The cluster is new, so 00-preflight runs first.'))
