@@ -96,3 +96,13 @@ test('the guide has each name that etcd/index.ts exports', async () => {
     [],
   )
 })
+
+test('only all.ts includes the whole of 06-tls and 07-haproxy, which migrate and revoke', () => {
+  const includers = [...sources].flatMap(([path, text]) =>
+    /include\((tls|haproxy)\b/.test(text) ? path : [],
+  )
+  assert.deepEqual(
+    includers.filter(path => !/^runbooks\/[2-9]\d-/.test(path)),
+    ['runbooks/all.ts'],
+  )
+})
