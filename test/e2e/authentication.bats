@@ -11,6 +11,7 @@ load clients/patroni.bash
 # Patroni starts as on many existing clusters: it is not in the inventory, and uses the admin certificate.
 setup_file() {
   local folder=$BATS_FILE_TMPDIR/admin
+  needs_etcd 3.5.28 # Earlier releases renew a lease without a token.
   lab_up e2e-auth --lbs 0
   runbook all --yes
   mkdir "$folder"
