@@ -13,7 +13,7 @@ import { already, doing } from './tell.ts'
 export const down = (name: string): Promise<void> =>
   withLock(labPaths(name).lock, async () => {
     const lab = read(name)
-    if (!lab) return already(`There is no lab ${name}`)
+    if (!lab) return already(name === 'lab' ? 'There is no lab' : `There is no lab ${name}`)
     const { directory, inventory, keys, leftBehind } = labPaths(name)
     await doing(
       name === 'lab' ? 'Take down the lab' : `Take down the lab ${name}`,

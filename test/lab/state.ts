@@ -46,7 +46,7 @@ export const existing = (name: string): Lab => {
   if (lab) return lab
   const others = labNames()
   const flag = name === DEFAULT_LAB ? '' : ` --name ${name}`
-  throw usage(`There is no lab ${name}.`, {
+  throw usage(name === DEFAULT_LAB ? 'There is no lab.' : `There is no lab ${name}.`, {
     state: others.length ? `running labs: ${others.join(', ')}` : 'no lab is running',
     next: `npm run lab -- up${flag}`,
   })
