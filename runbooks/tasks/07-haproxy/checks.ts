@@ -176,11 +176,11 @@ export async function checkLoadBalancers({ cluster, check }: Run, hosts: Host[])
 /** Runs only after a change. */
 export async function testLoadBalancers({ cluster, verify }: Run, hosts: Host[]) {
   const virtualIp = cluster.virtualAddress?.address
-  await verify('Read from the cluster through each load balancer', hosts, host =>
+  await verify('Read a key through each load balancer', hosts, host =>
     stopIf(waitFor(cluster, () => servesNoClients(host))),
   )
   if (virtualIp)
-    await verify('Read from the cluster at the virtual IP', hosts, async host => {
+    await verify('Read a key at the virtual IP', hosts, async host => {
       await stopIf(waitFor(cluster, () => readFails(cluster, virtualIp)))
       await host.change`until_vrrp_settles ${virtualIp}`
       await stopIf(waitFor(cluster, () => virtualIpNotOnOneHost(cluster)))
