@@ -3,24 +3,29 @@ import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { openssl } from '../etcd/pki/openssl.ts'
 import { textOf } from '../project/docs/files.ts'
+import { needs } from '../simulation/needs.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 
-test('the openssl commands in the header of 05-pki create the certificates of its table', () => {
-  const [, commands] = /^\/\/ By hand.*\n((?:\/\/ {3}.*\n)+)/m.exec(textOf('runbooks/05-pki.ts'))!
-  const cwd = temporaryFolder()
-  execFileSync('bash', ['-ec', commands!.replace(/^\/\//gm, '')], { cwd, stdio: 'pipe' })
-  const verify = (name: string, ca: string, purpose: string, ...more: string[]) => {
-    const trust = ['-x509_strict', '-CAfile', `${cwd}/${ca}-ca.crt`]
-    openssl('verify', ...trust, '-purpose', purpose, ...more, `${cwd}/${name}.crt`)
-  }
-  for (const purpose of ['sslserver', 'sslclient']) {
-    verify('etcd1-peer', 'peer', purpose, '-verify_hostname', 'etcd1', '-verify_ip', '10.0.0.11')
-    for (const address of ['10.0.0.11', '10.0.0.21', '127.0.0.1', '::1'])
-      verify('etcd1-server', 'client', purpose, '-verify_ip', address)
-  }
-  for (const name of ['etcd1-admin', 'lb1-check']) {
-    verify(name, 'client', 'sslclient')
-    assert.throws(() => verify(name, 'client', 'sslserver'), /purpose/)
-    assert.throws(() => verify(name, 'peer', 'sslclient'), /issuer/)
-  }
-})
+test(
+  'the openssl commands in the header of 05-pki create the certificates of its table',
+  needs('openssl'),
+  () => {
+    const [, commands] = /^\/\/ By hand.*\n((?:\/\/ {3}.*\n)+)/m.exec(textOf('runbooks/05-pki.ts'))!
+    const cwd = temporaryFolder()
+    execFileSync('bash', ['-ec', commands!.replace(/^\/\//gm, '')], { cwd, stdio: 'pipe' })
+    const verify = (name: string, ca: string, purpose: string, ...more: string[]) => {
+      const trust = ['-x509_strict', '-CAfile', `${cwd}/${ca}-ca.crt`]
+      openssl('verify', ...trust, '-purpose', purpose, ...more, `${cwd}/${name}.crt`)
+    }
+    for (const purpose of ['sslserver', 'sslclient']) {
+      verify('etcd1-peer', 'peer', purpose, '-verify_hostname', 'etcd1', '-verify_ip', '10.0.0.11')
+      for (const address of ['10.0.0.11', '10.0.0.21', '127.0.0.1', '::1'])
+        verify('etcd1-server', 'client', purpose, '-verify_ip', address)
+    }
+    for (const name of ['etcd1-admin', 'lb1-check']) {
+      verify(name, 'client', 'sslclient')
+      assert.throws(() => verify(name, 'client', 'sslserver'), /purpose/)
+      assert.throws(() => verify(name, 'peer', 'sslclient'), /issuer/)
+    }
+  },
+)

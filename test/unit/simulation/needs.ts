@@ -6,6 +6,8 @@ import { ROOT } from '../../lab/paths.ts'
 const PROBES: Record<string, string> = {
   // Root in a container may be unable to mount.
   root: 'unshare --mount true',
+  // The tests' own wrapper is always on PATH.
+  ssh: 'ssh -V',
   lab: '[ -z "$(sh test/lab/why-no-lab.sh)" ]',
 }
 

@@ -18,7 +18,7 @@ import { parseManifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
-import { installed } from '../../simulation/needs.ts'
+import { installed, needs } from '../../simulation/needs.ts'
 import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { openssl } from '../pki/openssl.ts'
 import { host, SHELLS } from './fixture.ts'
@@ -96,43 +96,47 @@ test('too little space is refused before anything is saved', () => {
   assert.deepEqual(files(), [])
 })
 
-test('even a failed backup exports the backup age and certificate expiry for node_exporter', () => {
-  const textfiles = join(temporaryFolder(), 'textfiles')
-  const { run, ssl, files, directory, behave } = host({}, of => {
-    of.monitoring.textfiles = textfiles
-  })
-  assert.equal(run().status, 0)
-  assert.equal(run(['metrics']).status, 0)
-  assert.equal(existsSync(textfiles), false)
+test(
+  'even a failed backup exports the backup age and certificate expiry for node_exporter',
+  needs('openssl'),
+  () => {
+    const textfiles = join(temporaryFolder(), 'textfiles')
+    const { run, ssl, files, directory, behave } = host({}, of => {
+      of.monitoring.textfiles = textfiles
+    })
+    assert.equal(run().status, 0)
+    assert.equal(run(['metrics']).status, 0)
+    assert.equal(existsSync(textfiles), false)
 
-  mkdirSync(textfiles)
-  mkdirSync(join(ssl, 'server'), { recursive: true })
-  // Times before and after 2050 are written in two ways, and a name may look like one.
-  const ends = [30, 30_000].map((days, at) => {
-    const file = join(ssl, ['server/tls.crt', 'client-ca.crt'][at]!)
-    openssl(
-      ...`req -x509 -newkey rsa:2048 -nodes -days ${days} -subj /CN=301231235959Z -keyout /dev/null -out ${file}`.split(
-        ' ',
-      ),
-    )
-    return Date.parse(new X509Certificate(readFileSync(file)).validTo) / 1000
-  })
-  writeFileSync(join(ssl, 'peer-ca.crt'), 'nonsense')
-  const manifest = join(directory, files().find(name => name.endsWith('.json'))!)
-  utimesSync(manifest, 1_700_000_000, 1_700_000_000)
-  behave('down')
-  assert.equal(run().status, 3)
-  assert.equal(run(['metrics']).status, 0)
-  assert.deepEqual(readdirSync(textfiles), ['etcd.prom'])
-  assert.equal(modeOf(join(textfiles, 'etcd.prom')), '644')
-  assert.equal(
-    readFileSync(join(textfiles, 'etcd.prom'), 'utf8'),
-    `etcd_backup_last_success_timestamp_seconds{cluster="demo",member="etcd1"} 1700000000
+    mkdirSync(textfiles)
+    mkdirSync(join(ssl, 'server'), { recursive: true })
+    // Times before and after 2050 are written in two ways, and a name may look like one.
+    const ends = [30, 30_000].map((days, at) => {
+      const file = join(ssl, ['server/tls.crt', 'client-ca.crt'][at]!)
+      openssl(
+        ...`req -x509 -newkey rsa:2048 -nodes -days ${days} -subj /CN=301231235959Z -keyout /dev/null -out ${file}`.split(
+          ' ',
+        ),
+      )
+      return Date.parse(new X509Certificate(readFileSync(file)).validTo) / 1000
+    })
+    writeFileSync(join(ssl, 'peer-ca.crt'), 'nonsense')
+    const manifest = join(directory, files().find(name => name.endsWith('.json'))!)
+    utimesSync(manifest, 1_700_000_000, 1_700_000_000)
+    behave('down')
+    assert.equal(run().status, 3)
+    assert.equal(run(['metrics']).status, 0)
+    assert.deepEqual(readdirSync(textfiles), ['etcd.prom'])
+    assert.equal(modeOf(join(textfiles, 'etcd.prom')), '644')
+    assert.equal(
+      readFileSync(join(textfiles, 'etcd.prom'), 'utf8'),
+      `etcd_backup_last_success_timestamp_seconds{cluster="demo",member="etcd1"} 1700000000
 etcd_certificate_not_after_timestamp_seconds{cluster="demo",member="etcd1",certificate="server/tls.crt"} ${ends[0]}
 etcd_certificate_not_after_timestamp_seconds{cluster="demo",member="etcd1",certificate="client-ca.crt"} ${ends[1]}
 `,
-  )
-})
+    )
+  },
+)
 
 test('the owner of the textfile directory cannot redirect the metrics with a link', () => {
   const place = temporaryFolder()

@@ -11,6 +11,7 @@ import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { requireSameCluster, snapshotAt, snapshotHash } from '../../../../runbooks/etcd/backup/snapshot.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { manifestAt } from './fixture.ts'
 
@@ -76,7 +77,7 @@ test('a snapshot of another or an unknown cluster needs --foreign', () => {
   requireSameCluster(read(valid, {}), cluster(), false)
 })
 
-test('the printed command turns a copied database file into a snapshot', () => {
+test('the printed command turns a copied database file into a snapshot', needs('openssl'), () => {
   const path = join(place, 'copied db')
   writeFileSync(path, database)
   assert.throws(

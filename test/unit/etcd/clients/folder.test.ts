@@ -11,6 +11,7 @@ import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { certificatesIn, inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { faultsOf } from '../../../../runbooks/etcd/pki/validity.ts'
+import { needs } from '../../simulation/needs.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { loaded } from '../inventory/helper.ts'
@@ -121,30 +122,34 @@ test('Without a client CA nothing is issued', async () => {
   })
 })
 
-test('A certificate from pki.from is copied if it has the client’s name and is not revoked', async () => {
-  const { certs, demo } = providedCertificates()
-  const access = { 'team-a': { write: [], read: ['/it’s/'], all: false } }
-  const site = () => ({ ...demo(), etcd, haproxy, access, authentication: true })
-  const prepare = async () => clientAccess.prepare!(site(), parseOptions([]), prompts)
-  await assert.rejects(prepare, { exit: 2, message: /no file for the client certificate of team-a/ })
-  certs.client('team-a', { subject: '/CN=other' })
-  await assert.rejects(prepare, {
-    exit: 2,
-    message: 'certs/team-a.pem has the common name other, not team-a',
-  })
-  certs.client('team-a')
-  await prepare()
+test(
+  'A certificate from pki.from is copied if it has the client’s name and is not revoked',
+  needs('openssl'),
+  async () => {
+    const { certs, demo } = providedCertificates()
+    const access = { 'team-a': { write: [], read: ['/it’s/'], all: false } }
+    const site = () => ({ ...demo(), etcd, haproxy, access, authentication: true })
+    const prepare = async () => clientAccess.prepare!(site(), parseOptions([]), prompts)
+    await assert.rejects(prepare, { exit: 2, message: /no file for the client certificate of team-a/ })
+    certs.client('team-a', { subject: '/CN=other' })
+    await assert.rejects(prepare, {
+      exit: 2,
+      message: 'certs/team-a.pem has the common name other, not team-a',
+    })
+    certs.client('team-a')
+    await prepare()
 
-  const folder = clientFolders(site())[0]!
-  await update(site(), folder)
-  const file = (name: string) => readFileSync(join(folder.path, name), 'utf8')
-  assert.equal(file('team-a.crt').trim(), certs.read('team-a.pem').trim())
-  assert.match(file('etcdctl.env'), /^export ETCDCTL_ENDPOINTS=https:\/\/10\.0\.0\.20:2379$/m)
-  assert.match(file('README.md'), /^ {4}etcdctl get --prefix --limit 10 '\/it’s\/'$/m)
+    const folder = clientFolders(site())[0]!
+    await update(site(), folder)
+    const file = (name: string) => readFileSync(join(folder.path, name), 'utf8')
+    assert.equal(file('team-a.crt').trim(), certs.read('team-a.pem').trim())
+    assert.match(file('etcdctl.env'), /^export ETCDCTL_ENDPOINTS=https:\/\/10\.0\.0\.20:2379$/m)
+    assert.match(file('README.md'), /^ {4}etcdctl get --prefix --limit 10 '\/it’s\/'$/m)
 
-  moveToRevoked(site(), ['team-a'])
-  await assert.rejects(prepare, { exit: 2, message: 'certs/team-a.pem is revoked' })
-})
+    moveToRevoked(site(), ['team-a'])
+    await assert.rejects(prepare, { exit: 2, message: 'certs/team-a.pem is revoked' })
+  },
+)
 
 test('The password survives a renewal and a kill, and its files are made private again', async () => {
   const demo = await issued()
@@ -169,17 +174,21 @@ test('The password survives a renewal and a kill, and its files are made private
   await assert.rejects(update(demo, folder), { message: /has a space/ })
 })
 
-test('A certificate for Patroni from pki.from may have a common name only while authentication stays off', async () => {
-  const { certs, demo } = providedCertificates()
-  const prepare = (authentication: boolean) =>
-    prepareClients(
-      { ...demo(), authentication, access: { pg: CLIENTS['pg-main']! } },
-      parseOptions([]),
-      prompts,
-    )
-  certs.client('pg')
-  await prepare(false)
-  await assert.rejects(prepare(true), { exit: 2, message: 'certs/pg.pem has a common name' })
-  certs.client('pg', { subject: '/O=pg' })
-  await prepare(true)
-})
+test(
+  'A certificate for Patroni from pki.from may have a common name only while authentication stays off',
+  needs('openssl'),
+  async () => {
+    const { certs, demo } = providedCertificates()
+    const prepare = (authentication: boolean) =>
+      prepareClients(
+        { ...demo(), authentication, access: { pg: CLIENTS['pg-main']! } },
+        parseOptions([]),
+        prompts,
+      )
+    certs.client('pg')
+    await prepare(false)
+    await assert.rejects(prepare(true), { exit: 2, message: 'certs/pg.pem has a common name' })
+    certs.client('pg', { subject: '/O=pg' })
+    await prepare(true)
+  },
+)

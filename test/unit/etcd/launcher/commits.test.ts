@@ -7,6 +7,7 @@ import type { Commit, Stamped } from '../../../../lib/output/events.ts'
 import { report } from '../../../../lib/output/report.ts'
 import { commitOf } from '../../../../runbooks/etcd/launcher/commits.ts'
 import { recorded } from '../../lib/output/recorded.ts'
+import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const INVENTORY = 'clusters: { demo: { members: { etcd1: 10.0.0.11 } } }\n'
@@ -27,7 +28,7 @@ const repository = () => {
   return { folder, write, git, id: String(git('rev-parse', 'HEAD')).trim() }
 }
 
-test('a file is clean, modified or untracked, whatever the other files are', () => {
+test('a file is clean, modified or untracked, whatever the other files are', needs('git'), () => {
   const { folder, write, git, id } = repository()
   const of = (name: string) => commitOf(join(folder, name))
   write('other', 'changed')
@@ -44,7 +45,7 @@ test('a file is clean, modified or untracked, whatever the other files are', () 
   }
 })
 
-test('a new file in a folder is a change, unless git ignores it', () => {
+test('a new file in a folder is a change, unless git ignores it', needs('git'), () => {
   const { folder, write } = repository()
   const state = () => commitOf(join(folder, 'hosts.yaml'), ['lib'])?.state
   write('lib/ignored')
@@ -70,14 +71,20 @@ test('a report says if a commit does not have what ran', () => {
   assert.equal(line({ state: 'untracked' }), 'hosts.yaml, not tracked by git')
 })
 
-test('the report of a run names the version of the runbooks and the commit of the inventory', () => {
-  const { folder, id } = repository()
-  writeFileSync(join(folder, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o700 })
-  const env = { ...process.env, PATH: `${folder}:${process.env.PATH}` }
-  const { status } = spawnSync('bin/zx', ['runbooks/02-unit.ts', '--hosts', `${folder}/hosts.yaml`], { env })
-  assert.equal(status, 3)
-  const record = readdirSync(join(folder, '.runs')).find(name => name.endsWith('02-unit'))!
-  const text = readFileSync(join(folder, '.runs', record, 'report.html'), 'utf8').replace(/<[^>]*>/g, '')
-  assert.ok(text.includes(`etcd-runbooks ${JSON.parse(readFileSync('package.json', 'utf8')).version}`))
-  assert.ok(text.includes(`hosts.yaml, commit ${id}`))
-})
+test(
+  'the report of a run names the version of the runbooks and the commit of the inventory',
+  needs('git'),
+  () => {
+    const { folder, id } = repository()
+    writeFileSync(join(folder, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o700 })
+    const env = { ...process.env, PATH: `${folder}:${process.env.PATH}` }
+    const { status } = spawnSync('bin/zx', ['runbooks/02-unit.ts', '--hosts', `${folder}/hosts.yaml`], {
+      env,
+    })
+    assert.equal(status, 3)
+    const record = readdirSync(join(folder, '.runs')).find(name => name.endsWith('02-unit'))!
+    const text = readFileSync(join(folder, '.runs', record, 'report.html'), 'utf8').replace(/<[^>]*>/g, '')
+    assert.ok(text.includes(`etcd-runbooks ${JSON.parse(readFileSync('package.json', 'utf8')).version}`))
+    assert.ok(text.includes(`hosts.yaml, commit ${id}`))
+  },
+)

@@ -5,6 +5,7 @@ import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { read } from '../../../../runbooks/etcd/inventory/load.ts'
 import { secretsInGit } from '../../../../runbooks/etcd/launcher/secrets-in-git.ts'
+import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const FILES = {
@@ -39,12 +40,16 @@ const warnedAbout = (...commands: string[][]) => {
   return secretsInGit(read(INVENTORY, join(folder, 'hosts.yaml'))[0]!).map(({ message }) => basename(message))
 }
 
-test('a password or an unencrypted key that git takes causes a warning, and no other file does', () => {
-  assert.deepEqual(warnedAbout(['init', '-q'], ['add', '-f', 'secrets/forced']), [
-    'restic',
-    'forced',
-    'id',
-    'admin-key.pem',
-  ])
-  assert.deepEqual(warnedAbout(), [], 'outside a repository')
-})
+test(
+  'a password or an unencrypted key that git takes causes a warning, and no other file does',
+  needs('git'),
+  () => {
+    assert.deepEqual(warnedAbout(['init', '-q'], ['add', '-f', 'secrets/forced']), [
+      'restic',
+      'forced',
+      'id',
+      'admin-key.pem',
+    ])
+    assert.deepEqual(warnedAbout(), [], 'outside a repository')
+  },
+)

@@ -5,6 +5,7 @@ import {
   allowedPeerNames,
   requireDistinctPeerCertificates,
 } from '../../../../runbooks/etcd/pki/allowed-peer-names.ts'
+import { needs } from '../../simulation/needs.ts'
 import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
 
 const guard = (cluster: ClusterSpec, etcd: Partial<ClusterSpec['etcd']> = {}) => {
@@ -21,14 +22,18 @@ const sharingCa = (members: Request, clients?: Request) => {
   return demo()
 }
 
-test('peers are recognized by a common name, or else a DNS name, that no client has', () => {
-  assert.deepEqual(guard(sharingCa({ subject: '/CN=members' })), { 'allowed-cn': ['members'] })
-  assert.deepEqual(guard(sharingCa({ sans: ['peers.example'] })), { 'allowed-hostname': ['peers.example'] })
-  const mkcert = (name: string) => ({ subject: '/O=mkcert', sans: [name] })
-  assert.deepEqual(guard(sharingCa(mkcert('one'), mkcert('two'))), { 'allowed-hostname': ['one'] })
-})
+test(
+  'peers are recognized by a common name, or else a DNS name, that no client has',
+  needs('openssl'),
+  () => {
+    assert.deepEqual(guard(sharingCa({ subject: '/CN=members' })), { 'allowed-cn': ['members'] })
+    assert.deepEqual(guard(sharingCa({ sans: ['peers.example'] })), { 'allowed-hostname': ['peers.example'] })
+    const mkcert = (name: string) => ({ subject: '/O=mkcert', sans: [name] })
+    assert.deepEqual(guard(sharingCa(mkcert('one'), mkcert('two'))), { 'allowed-hostname': ['one'] })
+  },
+)
 
-test('peer certificates without such a name are refused', () => {
+test('peer certificates without such a name are refused', needs('openssl'), () => {
   const message = 'etcd cannot distinguish the peer certificates from client certificates'
   for (const subject of [undefined, '/CN=same']) {
     const { certs, demo } = providedCertificates()
@@ -38,12 +43,12 @@ test('peer certificates without such a name are refused', () => {
   }
 })
 
-test('names in the inventory are not replaced', () => {
+test('names in the inventory are not replaced', needs('openssl'), () => {
   const config = { 'peer-transport-security': { 'allowed-cn': ['a', 'b', 'c'] } }
   assert.deepEqual(guard(providedCertificates().demo(), { config }), {})
 })
 
-test('an etcd that cannot read the setting from a file needs flags', () => {
+test('an etcd that cannot read the setting from a file needs flags', needs('openssl'), () => {
   const cluster = sharingCa({ subject: '/CN=members' })
   for (const version of ['3.4.45', '3.5.13']) {
     const message = `etcd ${version} cannot read peer-cert-allowed-cn from a configuration file`
@@ -52,7 +57,7 @@ test('an etcd that cannot read the setting from a file needs flags', () => {
   guard(cluster, { version: '3.4.45', style: 'flags' })
 })
 
-test('peers with their own CA need no name', () => {
+test('peers with their own CA need no name', needs('openssl'), () => {
   const { certs, demo } = providedCertificates()
   certs.ca('peer-ca')
   for (const name of MEMBERS) certs.member(`${name}-peer`, { by: 'peer-ca' })
@@ -60,9 +65,13 @@ test('peers with their own CA need no name', () => {
   assert.deepEqual(guard(demo({ from: undefined })), {})
 })
 
-test('with one external CA for clients and peers, the issued common name is required', () => {
-  const { certs, demo } = providedCertificates()
-  const ca = certs.ca('company')
-  const cluster = demo({ from: undefined, clientCa: ca, peerCa: ca })
-  assert.deepEqual(guard(cluster), { 'allowed-cn': ['demo etcd peer'] })
-})
+test(
+  'with one external CA for clients and peers, the issued common name is required',
+  needs('openssl'),
+  () => {
+    const { certs, demo } = providedCertificates()
+    const ca = certs.ca('company')
+    const cluster = demo({ from: undefined, clientCa: ca, peerCa: ca })
+    assert.deepEqual(guard(cluster), { 'allowed-cn': ['demo etcd peer'] })
+  },
+)

@@ -10,6 +10,7 @@ import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { newKey, revealKey } from '../../../../runbooks/etcd/pki/keys.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { needs } from '../../simulation/needs.ts'
 import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { cluster, later, NOW, spec } from './fixtures.ts'
 import { certificateFolder, openssl } from './openssl.ts'
@@ -97,7 +98,7 @@ for (const [form, command] of [
   ['SEC 1', ['ec']],
   ['PKCS#8', ['pkey']],
 ] as const)
-  test(`a given CA signs with a key in ${form} form`, async () => {
+  test(`a given CA signs with a key in ${form} form`, needs('openssl'), async () => {
     const folder = temporaryFolder()
     const { ca, convert, write, at } = certificateFolder(folder)
     // The subject and key identifier must be copied byte by byte.
@@ -111,7 +112,7 @@ for (const [form, command] of [
     assert.match(openssl('verify', '-CAfile', at('ca.pem'), at('leaf')), /: OK/)
   })
 
-test('an external CA that is missing or cannot sign is refused with advice', async () => {
+test('an external CA that is missing or cannot sign is refused with advice', needs('openssl'), async () => {
   const folder = temporaryFolder()
   const given = { certificate: join(folder, 'certs/half.pem'), key: join(folder, 'certs/half-key.pem') }
   const refused = (message: RegExp, next: RegExp) =>

@@ -12,6 +12,7 @@ import {
 } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { issue, serialAndDates, signCertificate } from '../../../../runbooks/etcd/pki/issue.ts'
 import { algorithmOf, type KeyPair, newKey } from '../../../../runbooks/etcd/pki/keys.ts'
+import { needs } from '../../simulation/needs.ts'
 import { authority, later, NOW, spec } from './fixtures.ts'
 import { certificateFolder, openssl } from './openssl.ts'
 
@@ -35,7 +36,7 @@ const kinds: KeyAlgorithm[] = ['ecdsa-p256', 'ecdsa-p384', 'rsa-2048']
 
 for (const ofCa of kinds)
   for (const ofLeaf of kinds)
-    test(`openssl and node accept a ${ofLeaf} leaf from a ${ofCa} CA`, async () => {
+    test(`openssl and node accept a ${ofLeaf} leaf from a ${ofCa} CA`, needs('openssl'), async () => {
       const ca = await authority(ofCa)
       const leaf = await issue(spec({ algorithm: ofLeaf }), ca, NOW)
       for (const purpose of ['sslserver', 'sslclient']) verify(leaf, ca, purpose)
@@ -49,18 +50,22 @@ for (const ofCa of kinds)
       )
     })
 
-test('a client certificate is not good for a server, nor one for servers for a client', async () => {
-  for (const [own, other, purpose] of [
-    ['sslclient', 'sslserver', 'clientAuth'],
-    ['sslserver', 'sslclient', 'serverAuth'],
-  ] as const) {
-    const leaf = await issue(spec({ purposes: [purpose] }), ca, NOW)
-    verify(leaf, ca, own)
-    assert.throws(() => verify(leaf, ca, other), /purpose/)
-  }
-})
+test(
+  'a client certificate is not good for a server, nor one for servers for a client',
+  needs('openssl'),
+  async () => {
+    for (const [own, other, purpose] of [
+      ['sslclient', 'sslserver', 'clientAuth'],
+      ['sslserver', 'sslclient', 'serverAuth'],
+    ] as const) {
+      const leaf = await issue(spec({ purposes: [purpose] }), ca, NOW)
+      verify(leaf, ca, own)
+      assert.throws(() => verify(leaf, ca, other), /purpose/)
+    }
+  },
+)
 
-test('openssl reads back every extension of a leaf and of its CA', async () => {
+test('openssl reads back every extension of a leaf and of its CA', needs('openssl'), async () => {
   const leaf = await issue(spec({ algorithm: 'rsa-2048', organization: 'Köln, Inc.' }), ca, NOW)
   const [ofLeaf, ofCa] = [textOf(leaf), textOf(ca)]
   for (const part of [

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { prepareCertificates } from '../../../../runbooks/etcd/pki/prepare.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { needs } from '../../simulation/needs.ts'
 import { NO_PROMPTS } from './fixtures.ts'
 import { type CertificateFolder, openssl, providedCertificates } from './openssl.ts'
 
@@ -147,7 +148,7 @@ const ROWS: [damage: (certs: CertificateFolder) => void, what: string, next: Reg
 ]
 
 for (const [damage, what, next] of ROWS)
-  test(`refused before any host is contacted: ${what}`, async () => {
+  test(`refused before any host is contacted: ${what}`, needs('openssl'), async () => {
     const { certs, demo } = providedCertificates()
     damage(certs)
     const error: Problem = await prepareCertificates(demo(), {}, NO_PROMPTS).catch(error => error)

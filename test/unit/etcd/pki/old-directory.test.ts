@@ -34,6 +34,7 @@ import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { revokeRemovedLoadBalancers } from '../../../../runbooks/tasks/07-haproxy/revoke.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { needs } from '../../simulation/needs.ts'
 import type { simulate } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { site, TEAMS } from '../clients/site.ts'
@@ -280,7 +281,7 @@ test('the CA file of a host stays if neither that CA nor this pki/ has signed it
   assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)
 })
 
-test('the CA file of a host stays if it has a renewed CA with the same key', async () => {
+test('the CA file of a host stays if it has a renewed CA with the same key', needs('openssl'), async () => {
   const { w, demo } = await runningCluster()
   const { certificate, key } = caPaths(demo, 'peer')
   const renewed = execFileSync('openssl', ['x509', '-in', certificate, '-signkey', key, '-days', '9999'])

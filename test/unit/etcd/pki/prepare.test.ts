@@ -11,6 +11,7 @@ import { revealKey } from '../../../../runbooks/etcd/pki/keys.ts'
 import { prepareCertificates, problemsWith, warningsFor } from '../../../../runbooks/etcd/pki/prepare.ts'
 import { pairFor, readProvidedCertificates } from '../../../../runbooks/etcd/pki/provided.ts'
 import { remarkText } from '../../simulation/advice.ts'
+import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { cluster, DAY, NO_PROMPTS } from './fixtures.ts'
 import { providedCertificates } from './openssl.ts'
@@ -56,7 +57,7 @@ const messagesAfter = (days: number) => {
   return [...faults, ...warningsFor(provided.pairs, now)].map(({ message }) => message)
 }
 
-test('provided certificates and their CA are checked against the date', () => {
+test('provided certificates and their CA are checked against the date', needs('openssl'), () => {
   const early = messagesAfter(-2)
   assert.match(early[0]!, /^certs\/ca\.pem is not valid before \d{4}-\d\d-\d\d$/)
   assert.match(early[1]!, /^certs\/etcd1\.pem was issued by ca, which is not valid before /)
@@ -84,22 +85,26 @@ for (const [form, words] of [
   ['PKCS#8', ['pkcs8', '-topk8']],
   ['the older', ['ec', '-aes256']],
 ] as const)
-  test(`a key locked in ${form} form asks for its passphrase, and is installed unlocked`, async () => {
-    const { certs, demo } = providedCertificates()
-    certs.lock('etcd2-key.pem', 'a b', [...words])
-    const cluster = demo()
-    const { asked, secret } = typist('wrong', 'a b')
-    await prepareCertificates(cluster, {}, { secret })
-    assert.deepEqual(asked, [
-      'Passphrase of certs/etcd2-key.pem: ',
-      'Wrong passphrase. Passphrase of certs/etcd2-key.pem: ',
-    ])
-    const { key } = await providedPair(pairFor(cluster, 'server', cluster.members[1])!).make()
-    assert.match(revealKey(key).toString(), /^-----BEGIN PRIVATE KEY-----/)
-    assert.doesNotMatch(certs.read('etcd2-key.pem'), /^-----BEGIN (EC )?PRIVATE KEY-----\n(?!Proc)/)
-  })
+  test(
+    `a key locked in ${form} form asks for its passphrase, and is installed unlocked`,
+    needs('openssl'),
+    async () => {
+      const { certs, demo } = providedCertificates()
+      certs.lock('etcd2-key.pem', 'a b', [...words])
+      const cluster = demo()
+      const { asked, secret } = typist('wrong', 'a b')
+      await prepareCertificates(cluster, {}, { secret })
+      assert.deepEqual(asked, [
+        'Passphrase of certs/etcd2-key.pem: ',
+        'Wrong passphrase. Passphrase of certs/etcd2-key.pem: ',
+      ])
+      const { key } = await providedPair(pairFor(cluster, 'server', cluster.members[1])!).make()
+      assert.match(revealKey(key).toString(), /^-----BEGIN PRIVATE KEY-----/)
+      assert.doesNotMatch(certs.read('etcd2-key.pem'), /^-----BEGIN (EC )?PRIVATE KEY-----\n(?!Proc)/)
+    },
+  )
 
-test('each passphrase is asked for only once', async () => {
+test('each passphrase is asked for only once', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   for (const name of ['etcd1', 'etcd2', 'admin']) certs.lock(`${name}-key.pem`, 'same')
   certs.lock('haproxy-check-key.pem', 'other')
@@ -108,7 +113,7 @@ test('each passphrase is asked for only once', async () => {
   assert.equal(asked.length, 2)
 })
 
-test('pki.passphraseFile has one passphrase on each line', async () => {
+test('pki.passphraseFile has one passphrase on each line', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   certs.lock('etcd1-key.pem', 'one')
   certs.lock('etcd2-key.pem', 'two')
@@ -125,7 +130,7 @@ test('pki.passphraseFile has one passphrase on each line', async () => {
   await assert.rejects(prepare(demo({ passphraseFile })), /can be read by others/)
 })
 
-test('three wrong passphrases are enough', async () => {
+test('three wrong passphrases are enough', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   certs.lock('admin-key.pem', 'right')
   const { asked, secret } = typist('a', 'b', 'c')
@@ -133,7 +138,7 @@ test('three wrong passphrases are enough', async () => {
   assert.equal(asked.length, 3)
 })
 
-test('an external CA may have a locked key', async () => {
+test('an external CA may have a locked key', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   const clientCa = certs.ca('company')
   certs.lock('company-key.pem', 'word')
@@ -144,7 +149,7 @@ test('an external CA may have a locked key', async () => {
   assert.match(loadCa(files, new Date()).facts.commonName!, /company/)
 })
 
-test('a managed CA may have a locked key', async () => {
+test('a managed CA may have a locked key', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   const cluster = demo({ from: undefined })
   const { certificate } = await ensureCa(cluster, 'client', new Date())
@@ -153,7 +158,7 @@ test('a managed CA may have a locked key', async () => {
   assert.equal((await ensureCa(cluster, 'client', new Date())).certificate, certificate)
 })
 
-test('a readable key and an expiring certificate cause warnings', async () => {
+test('a readable key and an expiring certificate cause warnings', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   certs.client('admin', { days: 12 })
   chmodSync(certs.at('etcd1-key.pem'), 0o644)
@@ -170,10 +175,14 @@ test('a readable key and an expiring certificate cause warnings', async () => {
   assert.equal(cluster.warnings.length, 2)
 })
 
-test('a locked key that was cut short is called damaged, and no passphrase is asked for', async () => {
-  const { certs, demo } = providedCertificates()
-  certs.lock('admin-key.pem', 'a b')
-  const lines = certs.read('admin-key.pem').split('\n')
-  certs.write('admin-key.pem', lines.toSpliced(2, 1).join('\n'))
-  await assert.rejects(prepare(demo()), { message: /admin-key\.pem is damaged/ })
-})
+test(
+  'a locked key that was cut short is called damaged, and no passphrase is asked for',
+  needs('openssl'),
+  async () => {
+    const { certs, demo } = providedCertificates()
+    certs.lock('admin-key.pem', 'a b')
+    const lines = certs.read('admin-key.pem').split('\n')
+    certs.write('admin-key.pem', lines.toSpliced(2, 1).join('\n'))
+    await assert.rejects(prepare(demo()), { message: /admin-key\.pem is damaged/ })
+  },
+)

@@ -9,6 +9,7 @@ import { localRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { prepareCertificates } from '../../../../runbooks/etcd/pki/prepare.ts'
 import { localAddress, pairFor, verifiedName } from '../../../../runbooks/etcd/pki/provided.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { needs } from '../../simulation/needs.ts'
 import { memberWith, NO_PROMPTS, uploadsOf } from './fixtures.ts'
 import { CLIENTS, MEMBERS, openssl, providedCertificates } from './openssl.ts'
 
@@ -28,7 +29,7 @@ const filesUsed = async (cluster: ClusterSpec) => {
 }
 const pemPair = (name: string) => `${name}.pem ${name}-key.pem`
 
-test('files may be named as by cfssl or by openssl', async () => {
+test('files may be named as by cfssl or by openssl', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   assert.deepEqual(await filesUsed(demo()), ['etcd1', 'etcd3', ...CLIENTS].map(pemPair))
   for (const name of ['ca', ...MEMBERS, ...CLIENTS]) {
@@ -38,7 +39,7 @@ test('files may be named as by cfssl or by openssl', async () => {
   assert.equal((await filesUsed(demo()))[0], 'etcd1.crt etcd1.key')
 })
 
-test('peers may have their own certificates and CA', async () => {
+test('peers may have their own certificates and CA', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   certs.ca('peer-ca')
   for (const name of MEMBERS) certs.member(`${name}-peer`, { by: 'peer-ca' })
@@ -46,7 +47,7 @@ test('peers may have their own certificates and CA', async () => {
 })
 
 for (const name of ['members', 'server', '_wildcard.example.org+4-client', 'whatever'])
-  test(`all members may share the certificate ${name}.pem`, async () => {
+  test(`all members may share the certificate ${name}.pem`, needs('openssl'), async () => {
     const { certs, demo } = providedCertificates()
     for (const member of MEMBERS) rmSync(certs.at(`${member}.pem`))
     const sans = ['10.0.0.11', '10.0.0.12', '10.0.0.13', '*.example.org']
@@ -54,14 +55,14 @@ for (const name of ['members', 'server', '_wildcard.example.org+4-client', 'what
     assert.deepEqual(await filesUsed(demo()), [name, name, ...CLIENTS].map(pemPair))
   })
 
-test('a certificate and its key may be in one file', async () => {
+test('a certificate and its key may be in one file', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   certs.concat('admin.pem', 'admin.pem', 'admin-key.pem')
   rmSync(certs.at('admin-key.pem'))
   assert.equal((await filesUsed(demo()))[2], 'admin.pem admin.pem')
 })
 
-test('a certificate may have an intermediate CA, and no extended key usage', async () => {
+test('a certificate may have an intermediate CA, and no extended key usage', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   certs.ca('issuing', { by: 'ca' })
   certs.member('etcd2', { by: 'issuing', purposes: '' })
@@ -69,20 +70,21 @@ test('a certificate may have an intermediate CA, and no extended key usage', asy
   await filesUsed(demo())
 })
 
-for (const [label, key, command, parameters] of [
-  ['RSA PRIVATE KEY', 'rsa:2048', ['rsa', '-traditional'], ''],
-  ['PRIVATE KEY', 'rsa:2048', ['pkey'], ''],
-  ['EC PRIVATE KEY', 'P-256', ['ec'], openssl('ecparam', '-name', 'prime256v1')],
+for (const [label, key, command] of [
+  ['RSA PRIVATE KEY', 'rsa:2048', ['rsa', '-traditional']],
+  ['PRIVATE KEY', 'rsa:2048', ['pkey']],
+  ['EC PRIVATE KEY', 'P-256', ['ec']],
 ] as const)
-  test(`a key may have the form ${label}`, async () => {
+  test(`a key may have the form ${label}`, needs('openssl'), async () => {
     const { certs, demo } = providedCertificates()
     const files = certs.client('admin', { key })
+    const parameters = key === 'P-256' ? openssl('ecparam', '-name', 'prime256v1') : ''
     certs.write(files.key, parameters + openssl(...command, '-in', files.key))
     assert.ok(certs.read(files.key).includes(`BEGIN ${label}`))
     await filesUsed(demo())
   })
 
-test('local clients and HAProxy use a name that the server certificate covers', () => {
+test('local clients and HAProxy use a name that the server certificate covers', needs('openssl'), () => {
   const { certs, demo } = providedCertificates()
   const used = (sans: string[], pki = {}) => {
     certs.member('etcd1', { sans: ['10.0.0.11', ...sans] })
@@ -95,7 +97,7 @@ test('local clients and HAProxy use a name that the server certificate covers', 
   assert.deepEqual(used([], { from: undefined }), ['127.0.0.1', 'etcd1'])
 })
 
-test('a certificate is installed again only if its file changes', async () => {
+test('a certificate is installed again only if its file changes', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   const cluster = demo()
   const { why } = providedPair(pairFor(cluster, 'peer', cluster.members[0])!)
@@ -104,7 +106,7 @@ test('a certificate is installed again only if its file changes', async () => {
   assert.equal(why(certs.read('etcd2.pem')), 'it differs from certs/etcd1.pem')
 })
 
-test('a provided certificate is recorded before its upload', async () => {
+test('a provided certificate is recorded before its upload', needs('openssl'), async () => {
   const cluster = providedCertificates().demo()
   await prepareCertificates(cluster, {}, NO_PROMPTS)
   const host = await memberWith(cluster)
@@ -116,13 +118,17 @@ test('a provided certificate is recorded before its upload', async () => {
   )
 })
 
-test('a provided peer certificate must cover the source address of its member', async () => {
-  const { demo } = providedCertificates()
-  const from = async (source: string) =>
-    uncoveredSourceAddress(await memberWith(demo(), { output: `10.0.0.13 dev eth0 src ${source} uid 0` }))
-  assert.equal(await from('10.0.0.11'), undefined)
-  const problem = await from('10.9.0.12')
-  assert.equal(problem?.exit, 5)
-  assert.equal(problem?.message, 'etcd1: its peer certificate certs/etcd1.pem does not cover 10.9.0.12')
-  assert.match(adviceText(problem?.details.next), /10\.9\.0\.12/)
-})
+test(
+  'a provided peer certificate must cover the source address of its member',
+  needs('openssl'),
+  async () => {
+    const { demo } = providedCertificates()
+    const from = async (source: string) =>
+      uncoveredSourceAddress(await memberWith(demo(), { output: `10.0.0.13 dev eth0 src ${source} uid 0` }))
+    assert.equal(await from('10.0.0.11'), undefined)
+    const problem = await from('10.9.0.12')
+    assert.equal(problem?.exit, 5)
+    assert.equal(problem?.message, 'etcd1: its peer certificate certs/etcd1.pem does not cover 10.9.0.12')
+    assert.match(adviceText(problem?.details.next), /10\.9\.0\.12/)
+  },
+)

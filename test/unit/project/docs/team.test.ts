@@ -7,6 +7,7 @@ import { launcher } from '../../../../runbooks/etcd/launcher/command-name.ts'
 import { ROOT } from '../../../lab/paths.ts'
 import { restarted } from '../../runbooks/promises/fixture.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { needs } from '../../simulation/needs.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { started } from '../../simulation/started.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -71,7 +72,7 @@ test("a printed command finds the operator's own runbook", t => {
   assert.deepEqual(launcher('20-journal', call), ['zx', 'runbooks/20-journal.ts'])
 })
 
-test('git ignores the archives for install.from: push', () => {
+test('git ignores the archives for install.from: push', needs('git'), () => {
   const commands = page.match(/^ *(git init|echo .* >\.gitignore).*/gm)!.join('\n')
   const folder = temporaryFolder()
   execSync(commands, { cwd: folder, stdio: 'ignore' })

@@ -7,6 +7,7 @@ import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Runbook } from '../../../../lib/steps/run.ts'
 import { filesIn, textOf } from '../../project/docs/files.ts'
 import { sampleOf } from '../../simulation/kill.ts'
+import { needs } from '../../simulation/needs.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { withConfig } from '../../simulation/started.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -128,16 +129,18 @@ test('the replay finds an answer in each kind of place', async () => {
 describe('What a host answers is data', () => {
   const callers = new Set<string>()
 
-  for (const [at, [title, prepare]] of Object.entries(SCENARIOS).entries())
-    test(`in ${title}, no answer reaches a local file, a command or advice`, async () => {
+  for (const [at, [title, prepare]] of Object.entries(SCENARIOS).entries()) {
+    const options = title.includes('your own certificates') ? needs('openssl') : {}
+    test(`in ${title}, no answer reaches a local file, a command or advice`, options, async () => {
       const player = replayer(await prepare())
       const recorded = await player.record()
       for (const caller of recorded.callers) callers.add(caller)
       const leaks = await leaksOf(player, sampleOf(recorded.reads.flatMap(rowsFor), 1000, 37 * at))
       assert.ok(!leaks.length, `check the form where it is read:\n${leaks.join('\n')}`)
     })
+  }
 
-  test('the scenarios reach every read', () => {
+  test('the scenarios reach every read', needs('openssl'), () => {
     const READ = /(?<!live\.)\boutput\(|\.\$[(`]|(?<!prompts\.)\btext\((?!')|\btext\('\/|map\(\w+\.text\)/
     const files = ['lib/resources', 'lib/steps', 'runbooks'].flatMap(folder => filesIn(folder, /\.ts$/))
     const reads = files

@@ -11,6 +11,7 @@ import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { simulateServices } from '../../etcd/network/fixture.ts'
 import { providedCertificates } from '../../etcd/pki/openssl.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { contents, FUNCTIONS, outputOn, takeBackup } from './hosts.ts'
 import type { Row, Settings } from './rows.ts'
@@ -23,12 +24,15 @@ const DEFAULTS = {
   'etcd.version': '3.6.17',
 }
 
+/** The options of a row's test. openssl makes the files in certs. */
+export const needsOf = (row: Row) => (JSON.stringify(row).includes('"certs') ? needs('openssl') : {})
+
 /** The local files that the rows name. This restic only records the repository and the password of its last backup. */
 const localFiles = () => {
   const folder = temporaryFolder()
   const write = (name: string, text: string, mode = 0o600) =>
     writeFileSync(join(folder, name), text, { mode })
-  providedCertificates(folder)
+  if (!needs('openssl').skip) providedCertificates(folder)
   for (const name of ['first', 'second', 'pki']) {
     write(`${name}.password`, `${name}-password`)
     write(`${name}.env`, `PATH=${folder}:/usr/bin:/bin\nNAME=${name}-variable`)

@@ -15,7 +15,7 @@ import { remarkText } from '../../simulation/advice.ts'
 import { sampleOf } from '../../simulation/kill.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { restarted, secured, withEtcd } from '../promises/fixture.ts'
-import { clusterWith, editOf, titleOf } from './fixture.ts'
+import { clusterWith, editOf, needsOf, titleOf } from './fixture.ts'
 import { assertWorks } from './hosts.ts'
 import { ROWS } from './rows.ts'
 
@@ -26,7 +26,7 @@ const SHARED = /^(etcd\.\w+Port|haproxy.port|install\.(bin|directory)|members.et
 const sample = sampleOf(ROWS, 120)
 
 for (const row of ROWS.filter(row => SHARED.test(row.key) || sample.includes(row)))
-  test(`no single runbook breaks the cluster with ${titleOf(row)}`, async () => {
+  test(`no single runbook breaks the cluster with ${titleOf(row)}`, needsOf(row), async () => {
     for (const runbook of all.includes!) {
       const { w, refusal } = await clusterWith(row.given)
       await refusal(runbook, editOf(row))

@@ -5,7 +5,7 @@ import { inventory } from '../../../../runbooks/etcd/inventory/schema/inventory.
 import { textOf } from '../../project/docs/files.ts'
 import { sampleOf } from '../../simulation/kill.ts'
 import { findingsOf } from '../guards/fixture.ts'
-import { clusterWith, editOf, titleOf } from './fixture.ts'
+import { clusterWith, editOf, needsOf, titleOf } from './fixture.ts'
 import { assertFirewallFits, assertWorks } from './hosts.ts'
 import { type Applied, ROWS, type Row, type Settings } from './rows.ts'
 
@@ -118,6 +118,7 @@ const FORMER_FAULTS = ['etcd.clientPort', 'install.bin', 'monitoring.textfiles',
 const sample = sampleOf(ROWS, 60)
 
 for (const row of ROWS.filter(row => FORMER_FAULTS.includes(row.key) || sample.includes(row)))
-  if ('names' in row) test(`all.ts names the way to ${titleOf(row)}`, () => isRefused(row, row.names))
-  else if ('says' in row) test(`nothing changes for ${titleOf(row)}`, () => hasNoEffect(row))
-  else test(`all.ts applies and takes back ${titleOf(row)}`, () => isApplied(row, row))
+  if ('names' in row)
+    test(`all.ts names the way to ${titleOf(row)}`, needsOf(row), () => isRefused(row, row.names))
+  else if ('says' in row) test(`nothing changes for ${titleOf(row)}`, needsOf(row), () => hasNoEffect(row))
+  else test(`all.ts applies and takes back ${titleOf(row)}`, needsOf(row), () => isApplied(row, row))

@@ -12,6 +12,7 @@ import { haproxyConfig, keepalivedConfig, pair } from '../../../../runbooks/etcd
 import { hasCheckCertificate, inventory, simulateServices } from '../../etcd/network/fixture.ts'
 import { providedCertificates } from '../../etcd/pki/openssl.ts'
 import { emptyCluster, runningCluster } from '../../etcd/pki/running-cluster.ts'
+import { needs } from '../../simulation/needs.ts'
 import type { simulate } from '../../simulation/simulation.ts'
 import { KUBESPRAY, unmanaged } from '../17-adopt/fixture.ts'
 import { running } from '../19-remove-fixture.ts'
@@ -27,7 +28,7 @@ const warningsAtQuestion = async (w: World, ...command: Parameters<World['run']>
   return w.events.flatMap(event => (event.event === 'warning' ? event.message : [])).join('\n')
 }
 
-test('an admin certificate with another common name names the old user', async () => {
+test('an admin certificate with another common name names the old user', needs('openssl'), async () => {
   const { w, demo, folder } = emptyCluster()
   const { certs } = providedCertificates(folder)
   demo.pki.from = certs.at('.')
@@ -45,7 +46,7 @@ test('a group gains the admin key without a question, and loses it only after a 
     assert.match(await warningsAtQuestion(w, pki, [], { ...demo, adminGroup }), /work for the group etcd$/m)
 })
 
-test('the client CA leaves the system trust store only after a question', async () => {
+test('the client CA leaves the system trust store only after a question', needs('openssl'), async () => {
   let store = ''
   const { w } = await runningCluster({
     output: (_, script) => (script.startsWith('read_trust_store') ? store : undefined),
@@ -81,14 +82,18 @@ test('the statistics page leaves its port only after a question, and a dry run n
   assert.match(JSON.stringify(w.events), /Clients at 10.0.0.21:2379 [^"]* no answer/)
 })
 
-test('17 names what the old server certificate covers, and the new one does not', async () => {
-  const w = unmanaged(KUBESPRAY)
-  const { certs, demo } = providedCertificates()
-  certs.member('old', { sans: ['10.0.0.12', 'old.example.com'] })
-  w.write('etcd2', '/etc/ssl/etcd/ssl/member-node2.pem', certs.read('old.pem'))
-  const warnings = await warningsAtQuestion(w, adopt, [], { ...w.spec, pki: demo().pki })
-  assert.match(warnings, /^etcd2: .* connect to old\.example\.com$/m)
-})
+test(
+  '17 names what the old server certificate covers, and the new one does not',
+  needs('openssl'),
+  async () => {
+    const w = unmanaged(KUBESPRAY)
+    const { certs, demo } = providedCertificates()
+    certs.member('old', { sans: ['10.0.0.12', 'old.example.com'] })
+    w.write('etcd2', '/etc/ssl/etcd/ssl/member-node2.pem', certs.read('old.pem'))
+    const warnings = await warningsAtQuestion(w, adopt, [], { ...w.spec, pki: demo().pki })
+    assert.match(warnings, /^etcd2: .* connect to old\.example\.com$/m)
+  },
+)
 
 test('19 names the services that were added to managed files', async () => {
   const w = await running()
