@@ -122,7 +122,9 @@ operate() {
   run -0 runbook 09-restore --snapshot "$(find backups -name '*.db' | sort | tail -n 1)" --yes --confirm-cluster "$(cluster_name)"
   keys_survive
   run -0 runbook status
-  [[ $output == *Healthy* ]]
+  # An adopted cluster keeps its CA, even if peers and clients share it. No other warning may remain.
+  [[ $output == *Healthy* || $output == *'(CIS 2.7)'*'nothing urgent'* ]]
+  [ "$(grep '^  !' <<<"$output" | grep -cv 'CIS 2.7')" = 0 ]
   # A client with TLS keeps its certificate and its endpoint.
   ! has_adopted_certificates || [ "$(on etcd1 "${CTL[@]}" get --prefix /client/)" = "$KEYS" ]
 }
