@@ -113,6 +113,8 @@ last_primary_has_all_rows() {
 survives_restore() { # KEY
   back_up_without_replica "$1"
   switch_over
+  # Patroni 3.0.2 waits forever for a synchronous replica that stops before it is in this key.
+  eventually 60 names_replica "$1"
   restore_as_printed
   last_primary_has_all_rows
   eventually 60 names_replica "$1"
