@@ -235,7 +235,7 @@ teardown_file() {
   [[ $(certificate etcd1 $ssl/server/tls.crt -ext extendedKeyUsage) == *"$server, $client"* ]]
   [[ $(certificate etcd1 $ssl/peer/tls.crt -ext extendedKeyUsage) == *"$server, $client"* ]]
   [[ $(certificate etcd1 $ssl/client/tls.crt -ext extendedKeyUsage) == *"    $client"* ]]
-  [ "$(certificate etcd1 $ssl/client/tls.crt -subject)" = 'subject=CN = root' ]
+  [ "$(certificate etcd1 $ssl/client/tls.crt -subject -nameopt RFC2253)" = subject=CN=root ]
   [ "$(certificate etcd1 $ssl/server/tls.crt -issuer)" = "$(certificate etcd1 $ssl/client/tls.crt -issuer)" ]
   [ "$(certificate etcd1 $ssl/server/tls.crt -issuer)" != "$(certificate etcd1 $ssl/peer/tls.crt -issuer)" ]
   run -0 runbook 05-pki

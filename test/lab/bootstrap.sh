@@ -30,8 +30,8 @@ major=$(node -p 'process.versions.node.split(".")[0]')
 exec 9<.
 flock 9
 
-wanted="apt-utils busybox ca-certificates curl debian-archive-keyring e2fsprogs git golang-cfssl iproute2 iptables mkcert mmdebstrap \
-openssh-client openssl passwd procps restic shellcheck systemd-container util-linux xz-utils $*"
+wanted="apt-utils busybox ca-certificates curl debian-archive-keyring e2fsprogs git golang-cfssl iproute2 iptables jq \
+mkcert mmdebstrap openssh-client openssl passwd procps restic shellcheck systemd-container util-linux xz-utils $*"
 
 # shellcheck disable=SC2086 # a list of names
 missing() {
