@@ -45,13 +45,19 @@ export const withoutEffectsOfCopy = (findings: Finding[], { state }: ClusterRead
 /** Puts the choice between different data in the place of its symptoms. */
 export const withDataChoice = (
   findings: Finding[],
-  { differentData, histories }: ClusterReading,
+  { differentData, histories, backupsAhead }: ClusterReading,
 ): Finding[] => {
   if (!differentData) return findings
   const involved = histories.flatMap(({ members }) => members)
   const effects = [...SYMPTOMS, 'missing-member', 'cluster-set-back']
-  const others = findings.filter(finding => !effects.includes(finding.kind) || !isAbout(finding, involved))
-  const blocks = ({ kind }: Finding) => BLOCKERS.includes(kind)
+  // No side has the writes of a backup that is ahead of all sides. So the choice of that backup comes first.
+  const newest = Math.max(...histories.map(({ revision }) => revision))
+  const hasNewerBackup = histories.length > 0 && backupsAhead.some(one => one.manifest.revision > newest)
+  const blocks = ({ kind }: Finding) =>
+    BLOCKERS.includes(kind) || (hasNewerBackup && kind === 'cluster-set-back')
+  const others = findings.filter(
+    finding => blocks(finding) || !effects.includes(finding.kind) || !isAbout(finding, involved),
+  )
   const choice = fail(differentData.kind!, differentData.message, differentData.details.next)
   return [...others.filter(blocks), choice, ...others.filter(finding => !blocks(finding))]
 }
