@@ -285,5 +285,5 @@ export const ROWS: Row[] = [
   row('monitoring.textfiles', '/srv/metrics', { adds: /srv.metrics.etcd.prom/, removes: /node-exporter/ }),
   row('adminGroup', 'operators', { adds: /client.tls.key: 0640 root:operators/, leaves: /group operators/ }),
   row('hostsFile', false, { given: { hostsFile: true }, removes: /etc.hosts: 10/ }),
-  row('domain', 'example.com', { adds: /etc.hosts: .*etcd1.example.com/ }),
+  row('domain', 'example.com', { given: { hostsFile: true }, adds: /etc.hosts: .*etcd1.example.com/ }),
 ]
