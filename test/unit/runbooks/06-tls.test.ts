@@ -7,7 +7,7 @@ import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
 import { TLS_PHASES } from '../../../runbooks/etcd/config/etcd-yaml.ts'
 import { configFile, haproxyConfig, pair } from '../../../runbooks/etcd/inventory/paths.ts'
 import { emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
-import { commandsOf, killedRuns, moments } from '../simulation/kill.ts'
+import { commandsOf, killed, killedRuns, moments } from '../simulation/kill.ts'
 
 const plainCluster = (setup?: Parameters<typeof runningCluster>[0]) =>
   runningCluster({ phase: 'plain', ...setup })
@@ -45,6 +45,32 @@ test('a killed migration resumes, and members are never two phases apart', async
     for (const { loaded } of w.machines.values()) assert.doesNotMatch(loaded!, /http:[^,\s]*:23(79|80)/)
     assert.equal(w.counts.leastUp, 2)
   }
+})
+
+/** Kills a migration right after its first restart. That member does not serve yet. */
+async function killedInRestart(setup?: Parameters<typeof plainCluster>[0]) {
+  const whole = (await plainCluster(setup)).w
+  await whole.run(tls, ['--allow-downtime'])
+  const commands = whole.log.findIndex(line => line.includes(': systemctl restart ')) + 1
+  const { w } = await plainCluster(setup)
+  assert.ok(await killed(w, commands, () => w.run(tls, ['--allow-downtime'])))
+  w.crash(hostsThatRan('systemctl restart', w.log)[0]!)
+  w.log.length = 0
+  return w
+}
+
+test('a killed migration resumes while the restarted member does not serve yet', async () => {
+  const w = await killedInRestart()
+  await w.run(tls)
+  assert.equal(hostsThatRan('etcdctl member update', w.log)[0], 'etcd2')
+  for (const { loaded } of w.machines.values()) assert.doesNotMatch(loaded!, /http:[^,\s]*:23(79|80)/)
+  assert.equal(w.counts.leastUp, 2)
+})
+
+test('a killed migration is refused while its only member does not serve', async () => {
+  const w = await killedInRestart({ isSingle: true })
+  await assert.rejects(w.run(tls, ['--allow-downtime']), { exit: 5, message: 'etcd1 is not serving' })
+  assert.deepEqual(w.log, [])
 })
 
 test('a source address that the peer certificate lacks is refused, until the inventory lists it and 05 reissues the certificate', async () => {

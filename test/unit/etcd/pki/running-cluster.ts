@@ -9,14 +9,14 @@ import { type More, simulate } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { loaded } from '../inventory/helper.ts'
 
-type Setup = More & { phase?: TlsPhase; style?: EtcdStyle; loadBalancer?: boolean }
+type Setup = More & { phase?: TlsPhase; style?: EtcdStyle; loadBalancer?: boolean; isSingle?: boolean }
 
-/** Three empty simulated members, with a temporary PKI directory. */
-export const emptyCluster = ({ style = 'file', loadBalancer, ...more }: Setup = {}) => {
+/** One or three empty simulated members, with a temporary PKI directory. */
+export const emptyCluster = ({ style = 'file', loadBalancer, isSingle, ...more }: Setup = {}) => {
   const folder = temporaryFolder()
   const demo = loaded(`clusters:
   demo:
-    members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 }
+    members: { etcd1: 10.0.0.11${isSingle ? '' : ', etcd2: 10.0.0.12, etcd3: 10.0.0.13'} }
     ${loadBalancer ? 'loadBalancers: { lb1: 10.0.0.21 }' : ''}
     etcd: { style: ${style} }`)[0]!
   demo.pki.directory = join(folder, 'pki', 'demo')
