@@ -25,8 +25,10 @@ const giveBack = async (testbed: Testbed, host: string): Promise<void> => {
   )
 }
 
+/** `restart --no-block` would return while the old processes still serve. */
 const restartAll = async ({ members, inside }: Testbed): Promise<void> => {
-  await Promise.all(members.map(member => inside(member, 'systemctl', 'restart', '--no-block', 'etcd')))
+  await Promise.all(members.map(member => inside(member, 'systemctl', 'stop', 'etcd')))
+  await Promise.all(members.map(member => inside(member, 'systemctl', 'start', '--no-block', 'etcd')))
 }
 
 /** @throws Error unless all members recover automatically */
