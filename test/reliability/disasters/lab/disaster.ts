@@ -71,11 +71,15 @@ const watchStatus = async (
 
 const textOf = ({ kind, message }: Finding) => `${kind}: ${message}`
 
+/** A cut link is reported at one end, and that finding names the other end too. */
+const isAbout = (host: string, fault: Fault, finding: Finding) =>
+  fault === cutOff ? finding.message.includes(host) : finding.host === host
+
 const namesFaults = ({ finding, faults = {} }: Disaster, findings: Finding[]): boolean =>
   finding
     ? findings.some(found => finding.test(textOf(found)))
     : Object.entries(faults).every(([host, fault]) =>
-        findings.some(found => found.host === host && fault.finding.test(textOf(found))),
+        findings.some(found => isAbout(host, fault, found) && fault.finding.test(textOf(found))),
       )
 
 /** Runs the commands for hosts that come before the first runbook, as they are printed. Returns a line for each. */
