@@ -71,15 +71,16 @@ const watchStatus = async (
 
 const textOf = ({ kind, message }: Finding) => `${kind}: ${message}`
 
-/** A cut link is reported at one end, and that finding names the other end too. */
-const isAbout = (host: string, fault: Fault, finding: Finding) =>
-  fault === cutOff ? finding.message.includes(host) : finding.host === host
+/** A link between two members that are both cut off is reported at one end. That finding names the other end too. */
+const isAbout = (host: string, faults: Record<string, Fault>, finding: Finding) =>
+  finding.host === host ||
+  (faults[finding.host ?? ''] === cutOff && faults[host] === cutOff && finding.message.includes(host))
 
 const namesFaults = ({ finding, faults = {} }: Disaster, findings: Finding[]): boolean =>
   finding
     ? findings.some(found => finding.test(textOf(found)))
     : Object.entries(faults).every(([host, fault]) =>
-        findings.some(found => isAbout(host, fault, found) && fault.finding.test(textOf(found))),
+        findings.some(found => isAbout(host, faults, found) && fault.finding.test(textOf(found))),
       )
 
 /** Runs the commands for hosts that come before the first runbook, as they are printed. Returns a line for each. */
