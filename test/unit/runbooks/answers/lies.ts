@@ -65,6 +65,37 @@ const inFields = (answer: string): Lie[] => {
   )
 }
 
+const URLS = /(\w+:\/\/)[\w.-]+(:\d+)/g
+/** A string or a flat object at the start of a JSON array. */
+const FIRST_JSON_ITEMS = /(?<=\[)("[^"]*"|\{[^{}]*\})/g
+
+/** The honest items of a list stay, so that no guard refuses before the hostile item is used. */
+const nextToItems = (answer: string, hasRows: boolean): Lie[] => {
+  const insert = (at: number, item: string) => answer.slice(0, at) + item + answer.slice(at)
+  const copies = (at: number, item: string, toItem: (lie: string) => string): Lie[] =>
+    inFields(item).map(({ place, tell }) => ({
+      place: `${place} of an extra item`,
+      tell: text => insert(at, toItem(String(tell(text)))),
+    }))
+  const urls = [...answer.matchAll(URLS)].flatMap(({ index, 0: url, 1: scheme, 2: port }) =>
+    ['&', '[&]'].map(host => ({
+      place: `the host ${host} of an extra URL before ${url}`,
+      tell: (text: string) => {
+        const extra = `${scheme}${put(host, put(text, 'a'))}${port}`
+        return insert(index, answer[index - 1] === '"' ? `${JSON.stringify(extra).slice(1)},"` : `${extra},`)
+      },
+    })),
+  )
+  // The items of a list are alike, so its first item is the model.
+  const items = [...answer.matchAll(FIRST_JSON_ITEMS)]
+  const [row = '', ...rows] = answer.split('\n').filter(line => line && !FILLER.test(line))
+  return [
+    ...urls,
+    ...items.flatMap(({ index, 0: item }) => copies(index, `[${item}]`, lie => `${lie.slice(1, -1)},`)),
+    ...(hasRows && rows.length ? copies(answer.indexOf(row), row, lie => `${lie}\n`) : []),
+  ]
+}
+
 const withAll = (honest: unknown, keys: string[], more = {}): Lie => ({
   place: keys.join(),
   tell: text => ({
@@ -74,7 +105,7 @@ const withAll = (honest: unknown, keys: string[], more = {}): Lie => ({
   }),
 })
 
-/** The lies in the answer to a query: the whole answer, and each of its fields. */
+/** The lies in the answer to a query: the whole answer, each of its fields, and an extra item in each list. */
 export const liesIn = (query: string, honest: unknown): Lie[] => {
   if (query.startsWith('file '))
     return [
@@ -95,5 +126,6 @@ export const liesIn = (query: string, honest: unknown): Lie[] => {
   const whole = { place: 'the whole answer', tell: (text: string) => put(text, answer) }
   if (answer.includes('BEGIN CERTIFICATE'))
     return [whole, { place: 'the names', tell: text => certificateFor(put(text, 'root')) }]
-  return [whole, ...(answer.startsWith('#!') ? [] : inFields(answer))]
+  if (answer.startsWith('#!')) return [whole]
+  return [whole, ...inFields(answer), ...nextToItems(answer, /^output |serials$/.test(query))]
 }

@@ -219,6 +219,7 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
     given: { 'pki.from': 'certs' },
     cause: w => w.wipe('etcd3'),
   }),
+  '05-pki with a renewal': on(pki, '', { edit: { 'pki.algorithm': 'ecdsa-p384' } }),
   '12-rotate-certificates': on(rotate, '--dry-run'),
   '13-client-access': on(access, '--clients-updated', {
     edit: { access: { crm: { write: ['/crm/'] }, pg: { patroni: '/service/' } } },

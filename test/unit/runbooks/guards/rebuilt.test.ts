@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import datadir from '../../../../runbooks/03-datadir.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import members from '../../../../runbooks/11-members.ts'
+import { giveOldDataToEtcd } from '../../../../runbooks/tasks/03-datadir/existing-files.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 
@@ -31,6 +32,20 @@ test('the etcd user of a rebuilt machine gets its old data', async () => {
   w.failReads((_, script) => /^unprotected_files \S+ UNKNOWN/.test(script))
   await w.run(datadir)
   assert.match(w.scripts.join(), /chown -hR etcd:etcd \/var\/lib\/etcd\/etcd1.etcd/)
+})
+
+test('root changes the owner only of complete data that no etcd uses, and that etcd does not own', async () => {
+  for (const [runs, group, deleted] of [
+    [true, 'backup', ''],
+    [false, 'etcd', ''],
+    [false, 'backup', `${DATA}/member/wal`],
+  ] as const) {
+    const w = await started(demo)
+    const machine = Object.assign(w.machines.get(demo.members[0]!.machine)!, { runs })
+    machine.files.get(DATA)!.group = group
+    machine.files.delete(deleted)
+    assert.equal(await w.run(giveOldDataToEtcd), 0, `${runs} ${group} ${deleted}`)
+  }
 })
 
 test('next to an empty member, a rebuilt machine is prepared before its start', async () => {
