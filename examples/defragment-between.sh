@@ -8,7 +8,7 @@ end=$(date -d "$2" +%s)
 length=$(((end - start + 86400) % 86400))
 left=$((length - (now - start + 86400) % 86400))
 if [ "$left" -le 0 ]; then
-  echo "Not defragmenting: it is $(date '+%H:%M %Z'), and the window is from $1 to $2." >&2
+  printf '%s\n' "Not defragmenting: it is $(date '+%H:%M %Z'), and the window is from $1 to $2." >&2
   exit 5
 fi
 

@@ -24,7 +24,7 @@ hand_out() { # CLUSTER CLIENT DIRECTORY OWNER RELOAD_COMMAND NODE...
       cd / && rmdir \$new
       $reload" || missed="$missed $node"
   done
-  [ -z "$missed" ] || { echo "Cannot hand out $folder to$missed" >&2 && return 1; }
+  [ -z "$missed" ] || { printf '%s\n' "Cannot hand out $folder to$missed" >&2 && return 1; }
   # This ends the warning about the old certificate. 05-pki updates the copy of pki/ in restic, if there is one.
   touch "$folder/handed-out" &&
     bin/zx runbooks/05-pki.ts --quiet --wait 30m --cluster "$cluster" --hosts /srv/etcd/hosts.yaml

@@ -3,7 +3,7 @@
 disabled_namespaces() { # prints "TYPE now" or "TYPE boot" for each type of namespace that a sandbox cannot create
   for type in user mnt uts; do
     read -r limit <"/proc/sys/user/max_${type}_namespaces" || limit=''
-    [ "$limit" != 0 ] || echo "$type now"
+    [ "$limit" != 0 ] || printf '%s\n' "$type now"
   done
   # A container or a kernel build can also forbid them. Other exit codes mean that unshare did not run.
   unshare --user true || [ $? != 1 ] || echo 'user now'

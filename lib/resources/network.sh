@@ -13,12 +13,12 @@ connected() { # PORT: prints the remote address of each connection
 probe_ports() { # ADDRESS/PORT...: prints each with `open`, `refused` or, after 3 s, `filtered`
   command -v bash >/dev/null || return 0
   # shellcheck disable=SC2016 # expands in bash, which writes whole lines
-  answers=$(timeout 3 bash -c 'for to; do (exec 3<>"/dev/tcp/$to" && echo "/$to: open") & done; wait' bash "$@" 2>&1) || :
+  answers=$(timeout 3 bash -c 'for to; do (exec 3<>"/dev/tcp/$to" && printf "/%s: open\n" "$to") & done; wait' bash "$@" 2>&1) || :
   for to; do
     case $answers in
-      *"/$to: open"*) echo "$to open" ;;
-      *"/$to: Connection refused"*) echo "$to refused" ;;
-      *) echo "$to filtered" ;;
+      *"/$to: open"*) printf '%s\n' "$to open" ;;
+      *"/$to: Connection refused"*) printf '%s\n' "$to refused" ;;
+      *) printf '%s\n' "$to filtered" ;;
     esac
   done
 }

@@ -30,8 +30,8 @@ retry_if_locked() { # COMMAND...: of apt or dpkg. All its output goes to standar
     apt_line="waiting up to $APT_LOCK_WAIT s for another package manager. ${apt_lock#E: }"
     [ "$apt_lock" != "$apt_announced" ] || apt_line=''
     apt_announced=$apt_lock
-    # The echo fails once the connection is gone. Without the subshell, SIGPIPE would skip the script's cleanup.
-    (echo "$apt_line") || exit 1
+    # The write fails once the connection is gone. Without the subshell, SIGPIPE would skip the script's cleanup.
+    (printf '%s\n' "$apt_line") || exit 1
     sleep 2
   done
   cat "$SESSION/apt-errors" >&2

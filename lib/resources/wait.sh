@@ -3,8 +3,8 @@
 # After wait_ready, every later wait of the script also ends when that unit fails.
 # Each wait also calls the function that $while_waiting names.
 
-pause() { # SECONDS: the echo fails once the connection is gone, which ends the script and frees the lock
-  echo "${announcement-}"
+pause() { # SECONDS: the write fails once the connection is gone, which ends the script and frees the lock
+  printf '%s\n' "${announcement-}"
   announcement=''
   [ -z "${ready_unit-}" ] || is_still_up || unit_failed "$ready_unit"
   [ -z "${while_waiting-}" ] || "$while_waiting"
@@ -36,8 +36,7 @@ die_with_output() { # MESSAGE: exits with the last lines of $SESSION/out
 }
 
 read_unit_state() { # UNIT: sets $state and $restarts
-  # shellcheck disable=SC2005,SC2046 # all on one line
-  state=" $(echo $(systemctl show -p ActiveState,SubState,NRestarts,Job "$1")) "
+  state=" $(systemctl show -p ActiveState,SubState,NRestarts,Job "$1" | tr '\n' ' ')"
   restarts=${state#* NRestarts=}
   restarts=${restarts%% *}
 }

@@ -37,6 +37,6 @@ read_failed() { # NAME [CODE...]: fails the read with its last errors, unless th
   code=$?
   case " $* " in *" $code "*) return "$code" ;; esac
   last_lines 3 <"$SESSION/read" >&5
-  echo "$1 exited with code $code" >&5
+  printf '%s\n' "$1 exited with code $code" >&5
   exit 125
 }

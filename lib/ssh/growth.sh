@@ -19,6 +19,6 @@ print_sizes() { # PATTERN...
       sizes="$sizes ${size:-0}"
     done
     kill -0 $$ || break
-    echo "@sizes$sizes"
+    printf '%s\n' "@sizes$sizes"
   done
 }

@@ -71,7 +71,7 @@ watch() {
 
 read_frame() {
   frames=$((frames + 1))
-  echo "$frames" >"$SESSION/waiting"
+  printf '%s\n' "$frames" >"$SESSION/waiting"
   IFS= read -r frame || return
   echo >"$SESSION/waiting"
 }

@@ -47,7 +47,7 @@ run_restic() { # SECONDS WORDS...
     grep -E 'error (while unlocking|in cleanup handler)' "$ERRORS" >>"$TMPDIR/locks" || :
     return
   }
-  case $? in 124 | 137) echo "restic $1 did not finish within $limit s" >>"$ERRORS" ;; esac
+  case $? in 124 | 137) printf '%s\n' "restic $1 did not finish within $limit s" >>"$ERRORS" ;; esac
   return 1
 }
 
@@ -79,7 +79,7 @@ find_newest() {
   done
   [ -n "$name" ] || die 'this member has no backup to copy. Check: journalctl -u etcd-backup'
   manifest=$(cat "$name.json")
-  tags=cluster=$CLUSTER,id=$(echo "$manifest" | field clusterId)
+  tags=cluster=$CLUSTER,id=$(printf '%s\n' "$manifest" | field clusterId)
 }
 
 upload() { # TAGS FLAG
@@ -102,13 +102,13 @@ copy() {
   id=$(field snapshot_id <"$TMPDIR/summary")
   # The last 32 bytes of a snapshot are the checksum itself.
   sum=$(when_unlocked dump "$id" "/$name.db" | head -c -32 | sha256sum)
-  [ "${sum%% *}" = "$(echo "$manifest" | field sha256)" ] ||
+  [ "${sum%% *}" = "$(printf '%s\n' "$manifest" | field sha256)" ] ||
     die "$name.db could not be read back, so it does not count as copied"
   # This sends no data again. `restic tag` would need an exclusive lock, and the permission to delete.
-  upload_or_prune "verified,manifest=$(echo "$manifest" | base64 -w 0)" --parent="$id"
-  echo "$manifest" >"$TMPDIR/copied"
+  upload_or_prune "verified,manifest=$(printf '%s\n' "$manifest" | base64 -w 0)" --parent="$id"
+  printf '%s\n' "$manifest" >"$TMPDIR/copied"
   mv "$TMPDIR/copied" "$STATE/copied"
-  echo "copied $name.db, and read it back"
+  printf '%s\n' "copied $name.db, and read it back"
 }
 
 # Only this member's copies with the current cluster ID expire. So a new, empty cluster cannot replace the old copies.

@@ -133,7 +133,7 @@ older_backups() { # MANUAL: 1 or 0. Prints all backups of that kind but the newe
   group=''
   while read -r is_future _ base; do
     [ "$(grep -c '"manual":true' "$base.json")" = "$1" ] || continue
-    if [ "$is_future" = "$group" ]; then echo "$base"; else group=$is_future; fi
+    if [ "$is_future" = "$group" ]; then printf '%s\n' "$base"; else group=$is_future; fi
   done <"$WORK/all" | tac
 }
 
@@ -197,7 +197,7 @@ many_keys() { # prints the current number of keys, if it is above 500,000
   gauge=$(timeout 5 bash -c 'exec 3<>"/dev/tcp/127.0.0.1/$1" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' - "$METRICS_PORT" 2>/dev/null |
     sed -n 's/^etcd_debugging_mvcc_keys_total \([0-9.e+]*\)$/\1/p')
   keys=$(printf %.0f "${gauge:-0}")
-  [ "$keys" -le 500000 ] || echo "$keys"
+  [ "$keys" -le 500000 ] || printf '%s\n' "$keys"
 }
 
 # The totalKey of `snapshot status` includes old revisions and deleted keys, so the member counts instead.
@@ -287,15 +287,15 @@ write_metrics() {
     if [ -e "$file" ] && [ "$(date -r "$file" +%s)" -le "$(date +%s)" ]; then saved=$(date -r "$file" +%s); fi
   done
   {
-    echo "etcd_backup_last_success_timestamp_seconds{$labels} $saved"
+    printf '%s\n' "etcd_backup_last_success_timestamp_seconds{$labels} $saved"
     for file in server/tls.crt peer/tls.crt client/tls.crt client-ca.crt peer-ca.crt; do
       expiry=$(expiry_of "${CA%/*}/$file" 2>/dev/null) || continue
-      echo "etcd_certificate_not_after_timestamp_seconds{$labels,certificate=\"$file\"} $expiry"
+      printf '%s\n' "etcd_certificate_not_after_timestamp_seconds{$labels,certificate=\"$file\"} $expiry"
     done
   } | publish etcd.prom
   [ -e "$COPY_STATE/copied" ] || return 0
   at=$(field at "$(cat "$COPY_STATE/copied")")
-  echo "etcd_backup_last_copy_timestamp_seconds{$labels} $(date -d "${at:-@0}" +%s)" | publish etcd-backup-copy.prom
+  printf '%s\n' "etcd_backup_last_copy_timestamp_seconds{$labels} $(date -d "${at:-@0}" +%s)" | publish etcd-backup-copy.prom
 }
 
 if [ "$*" = metrics ]; then

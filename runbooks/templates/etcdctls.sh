@@ -21,7 +21,7 @@ endpoints=$all
 # {% if usesTls %}
 key=/etc/etcd/ssl/client/tls.key
 if ! [ -r "$key" ]; then
-  echo "etcdctls: you may not read $key, so no certificate is sent; try: sudo $0" >&2
+  printf '%s\n' "etcdctls: you may not read $key, so no certificate is sent; try: sudo $0" >&2
   exec "$etcdctl" "$@"
 fi
 # If an option is repeated, the last value applies.

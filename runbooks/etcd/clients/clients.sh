@@ -100,6 +100,6 @@ program_sockets() { # PORT: prints the local address of each connection from thi
   printf '%s\n' "$sockets" | sed -nE '/"(etcd|haproxy)"/d; s/^\S+\s+\S+\s+(\S+) .*pid=([0-9]+).*/\1 \2/p' |
     while read -r socket pid; do
       grep -qsazE '^SESSION=/run/etcd-runbooks/|/etcd-backup\.service' "/proc/$pid/environ" "/proc/$pid/cgroup" ||
-        [ ! -d "/proc/$pid" ] || echo "$socket"
+        [ ! -d "/proc/$pid" ] || printf '%s\n' "$socket"
     done
 }

@@ -31,7 +31,7 @@ etcdctl_of_process() ( # prints the etcdctl next to the running etcd
     find "$path" -maxdepth 0 -user root -perm -u+x ! -perm -o+w \( -group root -o ! -perm -g+w \) | grep -q . || exit
     path=${path%/*}
   done
-  echo "${program%/*}/etcdctl"
+  printf '%s\n' "${program%/*}/etcdctl"
 )
 
 # A short request is faster without garbage collection. A snapshot without it would need gigabytes of memory.
@@ -86,8 +86,8 @@ own_address() { # prints an address of this host's member that its server certif
 own_port() { # prints the client port of this host's member; the inventory's port wins, because a file may be left over
   ports=$(loaded_settings | sed -nE 's/^[^#]*listen[-_]client[-_]urls[=: "]+[^ ,]*:([0-9]+).*/\1/Ip')
   case $ports in
-    '' | "${CLIENT_PORT:?}") echo "$CLIENT_PORT" ;;
-    *) echo "$ports" | grep -xm 1 "$CLIENT_PORT" || echo "$ports" | head -n 1 ;;
+    '' | "${CLIENT_PORT:?}") printf '%s\n' "$CLIENT_PORT" ;;
+    *) printf '%s\n' "$ports" | grep -xm 1 "$CLIENT_PORT" || printf '%s\n' "$ports" | head -n 1 ;;
   esac
 }
 

@@ -43,5 +43,5 @@ report_keys() { # DONE TOTAL: prints a line at most once a second after start_cl
   [ "$elapsed" -gt "$reported" ] && [ "$1" -gt 0 ] && [ "$1" -lt "$2" ] || return 0
   reported=$elapsed estimate=''
   [ "$elapsed" -lt 10 ] || estimate=", about $((elapsed * ($2 - $1) / $1 / 60 + 1)) min left"
-  echo "read $1 of $2 keys$estimate"
+  printf '%s\n' "read $1 of $2 keys$estimate"
 }

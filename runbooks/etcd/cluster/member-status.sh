@@ -80,7 +80,7 @@ probe_commit() { # CLIENT_PORT METRICS_PORT ETCDCTL...
       fi
       ;;
   esac
-  echo "$verdict"
+  printf '%s\n' "$verdict"
 }
 
 # etcd opens its metrics port after its database. It reports READY=1 after it has caught up with the leader.

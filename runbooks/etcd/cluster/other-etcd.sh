@@ -2,7 +2,7 @@
 # Finds an etcd that these runbooks did not set up.
 
 setting_in() { # NAME FILE...: its values as a flag, a variable or a YAML key; peer-NAME does not match
-  spellings="$1|$(echo "$1" | tr a-z- A-Z_)"
+  spellings="$1|$(printf '%s\n' "$1" | tr a-z- A-Z_)"
   shift
   sed -nE "s/^(.*[^-_a-zA-Z])?(--?|ETCD_)?($spellings)[=: \"']+([^\"' ]+).*/\\4/p" "$@" | grep .
 }
@@ -31,7 +31,7 @@ find_etcd_data() ( # DATA_BASE: prints the directories, their members and versio
   setting_in trusted-ca-file "$@" | sed -n '1s/^/tls --cacert=/p'
   setting_in cert-file "$@" | sed -n '1s/^/tls --cert=/p'
   setting_in key-file "$@" | sed -n '1s/^/tls --key=/p'
-  ! find_etcdctl || echo "etcdctl $etcdctl"
+  ! find_etcdctl || printf '%s\n' "etcdctl $etcdctl"
 )
 
 describe_process() { # UNIT: fails unless the unit's main process is etcd

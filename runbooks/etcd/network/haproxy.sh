@@ -35,7 +35,7 @@ socket_client() { # fails if haproxy_command cannot work. RHEL's curl-minimal ha
 
 haproxy_command() { # SOCKET COMMAND
   if command -v socat >/dev/null; then
-    echo "$2" | socat -t 5 - UNIX-CONNECT:"$1"
+    printf '%s\n' "$2" | socat -t 5 - UNIX-CONNECT:"$1"
   else
     curl -q --noproxy '*' -s -m 5 --unix-socket "$1" "gopher://localhost/_$(printf %s "$2" | sed 's/ /%20/g')"
   fi

@@ -17,7 +17,7 @@ export const hostname = (name: string): Resource[] => [
     return {
       resource: 'host name',
       how: `${asWord(now)} -> ${name}`,
-      script: sh`hostname ${name} || echo ${name} >/proc/sys/kernel/hostname`,
+      script: sh`hostname ${name} || printf '%s\\n' ${name} >/proc/sys/kernel/hostname`,
     }
   },
 ]

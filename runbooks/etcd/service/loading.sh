@@ -19,12 +19,12 @@ check_startup() {
   [ $((uptime - checked_at)) -ge 2 ] || return 0
   task=$(startup_task "$startup_unit" "$startup_port")
   checked_at=$uptime
-  [ "$task" = "$shown_task" ] || echo "etcd is ${task:-joining the cluster}"
+  [ "$task" = "$shown_task" ] || printf '%s\n' "etcd is ${task:-joining the cluster}"
   shown_task=$task
   [ -z "$task" ] || busy_at=$uptime
   if [ -n "$idle_limit" ] && [ $((uptime - busy_at)) -ge "$idle_limit" ]; then
     last_lines 5 <"$SESSION/last" >&2
-    echo "timed out waiting until ${awaited-}: no progress for $idle_limit s" >&2
+    printf '%s\n' "timed out waiting until ${awaited-}: no progress for $idle_limit s" >&2
     exit 110
   fi
   [ -n "$task" ] || request_raft_entry

@@ -18,13 +18,13 @@ scratch_listen_flags() {
   scheme=http ssl=/etc/etcd/ssl
   if uses_tls; then
     scheme=https
-    echo --client-cert-auth --trusted-ca-file=$ssl/client-ca.crt --cert-file=$ssl/server/tls.crt --key-file=$ssl/server/tls.key
+    printf '%s\n' --client-cert-auth --trusted-ca-file=$ssl/client-ca.crt --cert-file=$ssl/server/tls.crt --key-file=$ssl/server/tls.key
   fi
-  echo --listen-client-urls=$scheme://127.0.0.1:2379 --advertise-client-urls=$scheme://127.0.0.1:2379
+  printf '%s\n' --listen-client-urls=$scheme://127.0.0.1:2379 --advertise-client-urls=$scheme://127.0.0.1:2379
 }
 
 isolation_check() { # prints a command for ExecStartPre. systemd ignores PrivateNetwork on a host without network namespaces
-  echo "/bin/sh -c 'readlink /proc/self/ns/net | grep -vqF \"$(readlink /proc/self/ns/net)\" || ! echo this host has no network namespaces'"
+  printf '%s\n' "/bin/sh -c 'readlink /proc/self/ns/net | grep -vqF \"$(readlink /proc/self/ns/net)\" || ! echo this host has no network namespaces'"
 }
 
 half_of_free_memory() {

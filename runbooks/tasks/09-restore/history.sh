@@ -5,7 +5,7 @@
 # When sed quits, SIGPIPE ends the watch. Otherwise the end of its input does, after 2 minutes.
 read_events() { # URL FIRST_REVISION LAST_REVISION: prints "end" after the last event
   {
-    echo "watch --prefix --rev=$2 \"\""
+    printf '%s\n' "watch --prefix --rev=$2 \"\""
     for _ in $(seq 600); do
       sleep 0.2
       echo progress 2>/dev/null || break

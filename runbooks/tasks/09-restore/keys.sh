@@ -81,14 +81,14 @@ compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BY
   shift 8
   mkdir batches
   touch deleted changed new leased patroni unchanged conflicts oversized empty
-  [ "$source" = backup ] || echo "$source" >revision
+  [ "$source" = backup ] || printf '%s\n' "$source" >revision
   ranges=0
   while [ $# -gt 0 ]; do
     start=$1 within=$3 seen=0 total=''
     start_clock
     while [ "$start" != "$2" ]; do
       if [ "$within" = "$3" ]; then read_saved_page "$2"; else read_saved_page "\"$within\\xff\""; fi
-      [ "$start" != "$1" ] || grep -q '^"Key"' backup || echo "$ranges" >>empty
+      [ "$start" != "$1" ] || grep -q '^"Key"' backup || printf '%s\n' "$ranges" >>empty
       end=$next in_range=$(saved_count)
       read_page cluster "--limit=$limit" "$start" "$end" etcdctl_at "$url"
       # Both pages must cover the same range.
@@ -135,7 +135,7 @@ for_each_batch() { # DIRECTORY TXN_COMMAND...: passes each transaction of the co
   if "$@" --help | grep -q -e --max-request-bytes; then set -- "$@" --max-request-bytes=1000000000; fi
   batches=0 total=$(find batches -type f | wc -l)
   for batch in batches/*; do
-    echo "transaction $((batches += 1)) of $total"
+    printf '%s\n' "transaction $((batches += 1)) of $total"
     commit_batch "$batch" "$@"
     [ "$result" != written ] || continue
     # One busy key must not block the other keys of its batch.

@@ -15,12 +15,12 @@ is_new_learner() { # PEER_URL [ETCDCTL...]: prints the entry with this URL
 at_leader() { # URL,URL... etcdctl ARGUMENTS...
   voters=$1 client=$2
   shift 2
-  for voter in $(echo "$voters" | tr , ' '); do
+  for voter in $(printf '%s\n' "$voters" | tr , ' '); do
     etcdctl_at "$voter" endpoint status -w json | grep -q '"member_id":\([0-9]*\),.*"leader":\1,' || continue
     "$client" --endpoints="$voter" "$@"
     return
   done
-  echo "no leader answers at $voters"
+  printf '%s\n' "no leader answers at $voters"
   return 1
 }
 

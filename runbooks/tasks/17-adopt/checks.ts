@@ -131,7 +131,7 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
       ],
     })
   if (/etcdserver: (user name|permission denied)/.test(errors)) {
-    const path = await output('find_etcdctl && echo "$etcdctl"')
+    const path = await output('find_etcdctl && printf %s "$etcdctl"')
     const disable = [isPath(path) ? path : 'etcdctl', ...etcdctl.slice(1), '--user=root', 'auth', 'disable']
     return refused(`${name} has authentication on, and the runbooks cannot log in`, {
       because: 'they use the certificate of the member, never a password',

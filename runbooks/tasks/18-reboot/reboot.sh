@@ -28,12 +28,12 @@ unfinished_packages() { # prints the packages of a failed or interrupted upgrade
 }
 
 broken_boot_files() { # prints the files of the newest kernel and of GRUB that are missing or damaged
-  for file in /boot/grub*/grub.cfg; do [ ! -e "$file" ] || [ -s "$file" ] || echo "$file"; done
+  for file in /boot/grub*/grub.cfg; do [ ! -e "$file" ] || [ -s "$file" ] || printf '%s\n' "$file"; done
   [ -e /boot/ ] || return 0
   kernels=$(find /boot/ -maxdepth 1 -type f -name 'vmlinu[xz]-*') || return
   kernel=$(printf '%s\n' "$kernels" | sort -V | tail -n 1)
   [ "$kernel" ] || return 0
-  [ -s "$kernel" ] || echo "$kernel"
+  [ -s "$kernel" ] || printf '%s\n' "$kernel"
   # Some machines boot without an initramfs.
   case $(ls /boot/) in
     *initrd.img-*) initramfs=/boot/initrd.img-${kernel##*/vmlinu?-} ;;
@@ -41,9 +41,9 @@ broken_boot_files() { # prints the files of the newest kernel and of GRUB that a
     *) return 0 ;;
   esac
   if [ ! -s "$initramfs" ]; then
-    echo "$initramfs"
+    printf '%s\n' "$initramfs"
   elif [ "$(find "$initramfs" -newerct "@$(sed -n 's/^btime //p' /proc/stat)")" ]; then # unpacking takes seconds
-    lsinitramfs "$initramfs" >/dev/null || [ $? = 127 ] || echo "$initramfs"
+    lsinitramfs "$initramfs" >/dev/null || [ $? = 127 ] || printf '%s\n' "$initramfs"
   fi
 }
 

@@ -78,7 +78,9 @@ const missingTools = async (host: Host) => {
   const downloads = isMember(host) && (['release', 'mirror'].includes(install.from) || etcd.discoveryUrl)
   const needed = PACKAGES.flatMap(({ tools }) => tools).filter(tool => tool !== 'curl' || downloads)
   const missing = linesOf(
-    await host.output(sh`for tool in ${needed}; do command -v "$tool" >/dev/null || echo "$tool"; done`),
+    await host.output(
+      sh`for tool in ${needed}; do command -v "$tool" >/dev/null || printf '%s\\n' "$tool"; done`,
+    ),
   )
   if (!missing.length) return
   const { isRhel } = await osRelease(host)

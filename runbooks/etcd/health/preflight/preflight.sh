@@ -31,7 +31,7 @@ manual_mounts() { # PATH...: prints the mount points of these paths that a reboo
     findmnt --noheadings --output TARGET --types nozfs --target "$existing"
   done | sort -u | while read -r target; do
     [ "$target" = / ] || findmnt --fstab --mountpoint "$target" >/dev/null ||
-      [ "$(systemctl show -p FragmentPath --value "$target")" ] || echo "$target"
+      [ "$(systemctl show -p FragmentPath --value "$target")" ] || printf '%s\n' "$target"
   done
 }
 
