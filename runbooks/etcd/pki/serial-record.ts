@@ -46,7 +46,7 @@ const serialsOnDisk = async (host: Host): Promise<string[]> => {
   })
   return [...Object.values(current), ...splitPem(previous ?? '').slice(0, MAX_PREVIOUS)]
     .flatMap(pem => inspectCertificate(pem ?? '') ?? [])
-    .flatMap(({ isCa, serial }) => (isCa ? [] : serial))
+    .flatMap(({ isCa, serial }) => (!isCa && /^([\dA-F]{2}){1,32}$/.test(serial) ? serial : []))
 }
 
 /** Serial numbers of all certificates that this machine has or had, by its own account. Empty for an unreachable host. */

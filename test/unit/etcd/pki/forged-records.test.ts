@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
+import { createPublicKey, generateKeyPairSync } from 'node:crypto'
 import { test } from 'node:test'
 import { HEADER } from '../../../../lib/resources/files.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import { certificateRecord, pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { serialAndDates, signCertificate } from '../../../../runbooks/etcd/pki/issue.ts'
 import { localRecord, parseRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { runningCluster } from './running-cluster.ts'
 
@@ -23,6 +25,22 @@ test('the record on a load balancer adds nothing to the record in pki/', async (
   w.write('lb1', certificateRecord.loadBalancer, `${HEADER}\n${forged}`)
   await w.run(pki)
   assert.deepEqual(localRecord(demo), before)
+})
+
+test('an oversized serial number on a load balancer reaches no member', async () => {
+  const { w } = await runningCluster({ loadBalancer: true })
+  const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey
+  const serial = '7A'.repeat(100)
+  const spec = { commonName: 'forged', purposes: [], sans: [] } as never
+  const forged = signCertificate(
+    spec,
+    createPublicKey(key),
+    { key },
+    { ...serialAndDates(9, new Date()), serial: Buffer.from(serial, 'hex') },
+  )
+  w.forge(({ name }, query, honest) => (name === 'lb1' && query.startsWith('output cat ') ? forged : honest))
+  await w.run(pki)
+  assert.ok(!w.state().includes(serial))
 })
 
 test('a member that floods its record is named, and nothing is copied from it', async () => {
