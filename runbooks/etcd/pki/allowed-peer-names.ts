@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { usage } from '../../../lib/errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { supports } from '../inventory/releases.ts'
-import { CA_KINDS, hasProvidedCertificates } from './ca.ts'
+import { CA_KINDS, hasProvidedCertificates, isExternalCa } from './ca.ts'
 import { certificatesIn, covers, inspectCertificate, nameOf } from './certificate.ts'
 import { peerCommonName, type Use } from './profiles.ts'
 import { type Provided, type ProvidedFile, readProvidedCertificates } from './provided.ts'
@@ -13,17 +13,12 @@ import { wantedCas } from './trusted-cas.ts'
 
 type AllowedPeerNames = { 'allowed-cn'?: string[]; 'allowed-hostname'?: string[] }
 
-/** Keys for `peer-transport-security`. Empty if peers have their own CA, or if the inventory sets these keys. */
+/**
+ * Keys for `peer-transport-security`. Empty if peers have their own CA, or if the inventory sets these keys.
+ * @throws Problem exit 2 if a client could impersonate a member
+ */
 export const allowedPeerNames = (cluster: ClusterSpec): AllowedPeerNames => {
-  if (isSetInInventory(cluster) || !sharesCa(cluster)) return {}
-  return hasProvidedCertificates(cluster, 'peer')
-    ? nameOfOnlyPeers(readProvidedCertificates(cluster)!)
-    : { 'allowed-cn': [peerCommonName(cluster)] }
-}
-
-/** @throws Problem exit 2 if a client could impersonate a member */
-export const requireDistinctPeerCertificates = (cluster: ClusterSpec): void => {
-  if (!sharesCa(cluster)) return
+  if (!sharesCa(cluster)) return {}
   const { style, version } = cluster.etcd
   const name = nameOf(new X509Certificate(wantedCas(cluster, 'peer')).subject)
   const because = `${name} signs client and peer certificates, so any client could impersonate a member`
@@ -32,27 +27,44 @@ export const requireDistinctPeerCertificates = (cluster: ClusterSpec): void => {
       because,
       next: 'give peers their own CA (pki.peerCa), or set etcd.style: flags, or use etcd 3.5.15 or later',
     })
-  if (!isSetInInventory(cluster) && !Object.keys(allowedPeerNames(cluster)).length)
-    throw usage('etcd cannot distinguish the peer certificates from client certificates', {
-      because,
-      next: 'reissue all peer certificates with one common name, or one DNS name, that no client has. Or give peers their own CA (peer-ca.pem)',
-    })
+  if (isSetInInventory(cluster)) return {}
+  if (!hasProvidedCertificates(cluster, 'peer')) return { 'allowed-cn': [peerCommonName(cluster)] }
+  const names = nameOfOnlyPeers(readProvidedCertificates(cluster)!)
+  if (names) return names
+  throw usage('etcd cannot distinguish the peer certificates from client certificates', {
+    because,
+    next: 'reissue all peer certificates with one common name, or one DNS name, that no client has. Or give peers their own CA (peer-ca.pem)',
+  })
 }
+
+/** The same refusal, for runbooks that install certificates before they write settings. */
+export const requireDistinctPeerCertificates = (cluster: ClusterSpec): void => void allowedPeerNames(cluster)
 
 const isSetInInventory = ({ etcd }: ClusterSpec): boolean => {
   const section = Object(etcd.config['peer-transport-security'])
-  return 'allowed-cn' in section || 'allowed-hostname' in section
+  const lists = ['allowed-cn', 'allowed-hostname'].filter(key => key in section).map(key => section[key])
+  if (lists.length && !lists.flat().some(Boolean))
+    throw usage('peer-transport-security under etcd.config has an empty list, which allows every client', {
+      next: 'remove allowed-cn and allowed-hostname there, or list the names of the peer certificates',
+    })
+  return lists.length > 0
 }
 
 const sharesCa = (cluster: ClusterSpec): boolean => {
   const { from, clientCa, peerCa, guardPeers } = cluster.pki
   if (guardPeers === false || (!from && !clientCa && !peerCa)) return false
   const [clients, peers] = CA_KINDS.map(kind => certificatesIn(wantedCas(cluster, kind)))
+  const kind = clients!.length ? 'peer' : 'client'
+  if (CA_KINDS.every(kind => isExternalCa(cluster, kind)) && !(clients!.length && peers!.length))
+    throw usage(`the certificate of the ${kind} CA is missing or damaged`, {
+      because: 'without both CAs, the run cannot detect whether the peer port needs allowed-cn',
+      next: `restore it in ${cluster.pki[`${kind}Ca`]?.certificate ?? from}. Each member has a copy in /etc/etcd/ssl/${kind}-ca.crt`,
+    })
   return clients!.some(one => peers!.some(other => other.publicKey.equals(one.publicKey)))
 }
 
 /** Finds a common name, or else a DNS name, that is in all peer certificates and in no client certificate. */
-const nameOfOnlyPeers = ({ pairs, files }: Provided): AllowedPeerNames => {
+const nameOfOnlyPeers = ({ pairs, files }: Provided): AllowedPeerNames | undefined => {
   const filesFor = (...uses: Use[]) =>
     pairs.flatMap(({ need, file }) => (uses.includes(need.use) ? file : []))
   const leaves = (of: ProvidedFile[]) => of.flatMap(({ certificates: [leaf] }) => leaf ?? [])
@@ -73,5 +85,5 @@ const nameOfOnlyPeers = ({ pairs, files }: Provided): AllowedPeerNames => {
     .map(([, host = '']) => host)
     .filter(host => !host.includes('*') && host !== 'localhost')
     .find(host => onlyPeers(leaf => covers(leaf, `DNS:${host}`)))
-  return host ? { 'allowed-hostname': [host] } : {}
+  return host ? { 'allowed-hostname': [host] } : undefined
 }

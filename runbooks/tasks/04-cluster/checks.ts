@@ -12,18 +12,9 @@ import { inspect, isInFormedCluster, isStopped, membersOf } from '../../etcd/clu
 import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { mustBeReplaced } from '../../etcd/health/data.ts'
 import { isAllEmpty, lostData, uncheckedBackups } from '../../etcd/health/recovery.ts'
-import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { metricsPortWithoutFirewall } from '../../etcd/network/firewall/firewall.ts'
-import { requireDistinctPeerCertificates } from '../../etcd/pki/allowed-peer-names.ts'
-import { readDiscoveryTls } from '../../etcd/service/discovery.ts'
 import { wrongDnsRecords } from '../../etcd/service/dns-srv.ts'
 import { missingCertificates, notReady } from '../../etcd/service/prerequisites.ts'
-
-/** @throws Problem exit 2 if a certificate or a key on this machine is unusable */
-export function checkLocalFiles(cluster: ClusterSpec) {
-  readDiscoveryTls(cluster)
-  requireDistinctPeerCertificates(cluster)
-}
 
 export async function checkExistingCluster(run: Run<'plaintext' | 'new-cluster'>) {
   await checkMembers(run)

@@ -4,15 +4,18 @@ import { directory } from '../../../lib/resources/directories.ts'
 import type { Run, Runbook } from '../../../lib/steps/run.ts'
 import { unpackedRelease } from '../../../runbooks/01-install.ts'
 import startCluster, { settingsAndUnit } from '../../../runbooks/04-cluster.ts'
+import pki from '../../../runbooks/05-pki.ts'
 import upgrade from '../../../runbooks/10-upgrade.ts'
 import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
 import { settingsOf } from '../../../runbooks/tasks/04-cluster/settings.ts'
 import { manifestAt } from '../etcd/backup/fixture.ts'
+import { MEMBERS, providedCertificates } from '../etcd/pki/openssl.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { cluster, clusterOf } from '../simulation/cluster-spec.ts'
 import { runningEtcd } from '../simulation/etcd.ts'
 import { killedRuns, moments, rewinding } from '../simulation/kill.ts'
 import { put } from '../simulation/machine.ts'
+import { needs } from '../simulation/needs.ts'
 import { simulate } from '../simulation/simulation.ts'
 import { skipWaits } from './promises/fixture.ts'
 
@@ -33,11 +36,12 @@ const started = async (spec = cluster(), backup?: Manifest, v2Key?: string) => {
         return `"enabled":true,"storageVersion":"${++polls > 4 ? '3.5.0' : '3.6.0'}"`
     },
   })
+  if (spec.pki.from) await w.run(pki)
   await w.run(({ ensure, members }) =>
     ensure('Start', members, async host => [
       directory(spec.install.directory),
       unpackedRelease,
-      ...(await settingsOf(settingsAndUnit, true)(host)),
+      ...(await settingsOf(settingsAndUnit, !spec.pki.from)(host)),
       runningEtcd,
     ]),
   )
@@ -277,5 +281,14 @@ test('a downgrade asks before it converts the data', async () => {
     exit: 2,
     message: /Downgrade etcd2, etcd3, etcd1/,
   })
+  assert.deepEqual(w.log, [])
+})
+
+test('an upgrade that would remove allowed-cn is refused before any change', needs('openssl'), async () => {
+  const { certs, demo } = providedCertificates()
+  for (const name of MEMBERS) certs.member(name, { subject: '/CN=members' })
+  const w = await started({ ...cluster(), pki: demo().pki })
+  certs.member('etcd4', { subject: '/CN=members' })
+  await assert.rejects(w.run(runbook, [], { ...NEXT, pki: demo().pki }), { message: /cannot distinguish/ })
   assert.deepEqual(w.log, [])
 })

@@ -1,16 +1,13 @@
 import assert from 'node:assert/strict'
+import { rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import {
-  allowedPeerNames,
-  requireDistinctPeerCertificates,
-} from '../../../../runbooks/etcd/pki/allowed-peer-names.ts'
+import { allowedPeerNames } from '../../../../runbooks/etcd/pki/allowed-peer-names.ts'
 import { needs } from '../../simulation/needs.ts'
 import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
 
 const guard = (cluster: ClusterSpec, etcd: Partial<ClusterSpec['etcd']> = {}) => {
   cluster.etcd = { ...cluster.etcd, version: '3.5.33', style: 'file', config: {}, ...etcd }
-  requireDistinctPeerCertificates(cluster)
   return allowedPeerNames(cluster)
 }
 
@@ -43,9 +40,24 @@ test('peer certificates without such a name are refused', needs('openssl'), () =
   }
 })
 
+test('a missing or damaged CA file does not count as a separate CA', needs('openssl'), () => {
+  for (const damage of [rmSync, (path: string) => writeFileSync(path, 'version https://git-lfs')]) {
+    const { certs, demo } = providedCertificates()
+    damage(certs.at('ca.pem'))
+    assert.throws(() => guard(demo()), { exit: 2, message: /CA is missing or damaged/ })
+  }
+})
+
 test('names in the inventory are not replaced', needs('openssl'), () => {
   const config = { 'peer-transport-security': { 'allowed-cn': ['a', 'b', 'c'] } }
   assert.deepEqual(guard(providedCertificates().demo(), { config }), {})
+})
+
+test('an empty list in the inventory is refused', needs('openssl'), () => {
+  for (const key of ['allowed-cn', 'allowed-hostname']) {
+    const config = { 'peer-transport-security': { [key]: [] } }
+    assert.throws(() => guard(providedCertificates().demo(), { config }), { exit: 2, message: /empty list/ })
+  }
 })
 
 test('an etcd that cannot read the setting from a file needs flags', needs('openssl'), () => {

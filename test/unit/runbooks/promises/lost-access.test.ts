@@ -90,7 +90,10 @@ test(
     const { certs, demo } = providedCertificates()
     certs.member('old', { sans: ['10.0.0.12', 'old.example.com'] })
     w.write('etcd2', '/etc/ssl/etcd/ssl/member-node2.pem', certs.read('old.pem'))
-    const warnings = await warningsAtQuestion(w, adopt, [], { ...w.spec, pki: demo().pki })
+    const warnings = await warningsAtQuestion(w, adopt, [], {
+      ...w.spec,
+      pki: demo({ guardPeers: false }).pki,
+    })
     assert.match(warnings, /^etcd2: .* connect to old\.example\.com$/m)
   },
 )
