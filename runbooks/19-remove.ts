@@ -18,6 +18,7 @@ import {
   utcMinute,
 } from './etcd/backup/catalog.ts'
 import type { Manifest } from './etcd/backup/manifest.ts'
+import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { backUpAndFetch } from './etcd/backup/save.ts'
 import { backupTimeout, runService } from './etcd/backup/service.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
@@ -113,6 +114,7 @@ export default runbook(
     if (needsBackup && !interrupted) await check('Check that a last backup is possible', cannotBackUp(run))
     await confirm(run, machines)
     await saveRevocations(run)
+    await backUpPki(run)
     if (needsBackup && !interrupted) {
       await reportDiagnosis(run)
       await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])

@@ -1,6 +1,7 @@
 import { file, HEADER, noFile } from '../../../lib/resources/files.ts'
 import { except, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { backUpPki } from '../backup/restic/pki.ts'
 import { inspect } from '../cluster/state.ts'
 import {
   isRevocable,
@@ -85,5 +86,6 @@ export async function revokeFormerMembers(
     dueForRevocation(former).filter(one => !agreed.some(({ serial }) => serial === one.serial)),
   )
   await saveRevocations(run, serials)
+  run.atEnd(backUpPki)
   await revoke(run, 'Revoke the certificates of former machines', serials)
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { failed } from '../../../lib/errors/problem.ts'
@@ -9,11 +9,18 @@ import startCluster from '../../../runbooks/04-cluster.ts'
 import pki from '../../../runbooks/05-pki.ts'
 import restore from '../../../runbooks/09-restore.ts'
 import move from '../../../runbooks/16-move.ts'
+import remove from '../../../runbooks/19-remove.ts'
 import { isPkiCopyOutdated } from '../../../runbooks/etcd/backup/restic/pki.ts'
+import type { UnownedCertificate } from '../../../runbooks/etcd/health/unowned-certificates.ts'
+import { encodeCrl } from '../../../runbooks/etcd/pki/crl.ts'
+import { revokeFormerMembers } from '../../../runbooks/etcd/service/revoke.ts'
 import { emptyCluster } from '../etcd/pki/running-cluster.ts'
+import { put } from '../simulation/machine.ts'
 import { simulate } from '../simulation/simulation.ts'
 import { CHAIN, withConfig } from '../simulation/started.ts'
+import { running } from './19-remove-fixture.ts'
 
+const CLOSED = '/run/etcd-runbooks/connections-closed'
 const part = (script: Runbook['script']): Runbook => ({ ...pki, script })
 
 test('a last step runs once, after all parts, and not after a failure', async () => {
@@ -30,7 +37,9 @@ test('a last step runs once, after all parts, and not after a failure', async ()
 
 /** Prepared members without certificates. Their restic keeps one copy of pki/ in `copy`. */
 const withRepository = async (t: TestContext) => {
-  const { w, demo, folder } = emptyCluster()
+  const { w, demo, folder } = emptyCluster({
+    functions: { close_connections: m => put(m, CLOSED, [], { modified: 9e9 }) },
+  })
   t.mock.method(preflight, 'script', async () => {})
   await w.run(CHAIN.slice(0, -1))
   const copy = join(folder, 'copy')
@@ -57,7 +66,7 @@ esac`,
     pki: { repository: 'rest:pki', passwordFile: file('pki-password', 'two') },
   }
   const copiedKeys = () => (existsSync(copy) ? readdirSync(copy).filter(name => name.endsWith('.key')) : [])
-  return { w, demo, copiedKeys }
+  return { w, demo, copy, copiedKeys }
 }
 const KEYS = ['client-ca.key', 'peer-ca.key']
 
@@ -92,4 +101,26 @@ test('a folder that was handed out needs a new copy, or the next fetch would und
   mkdirSync(`${demo.pki.directory}/access/pg`, { recursive: true })
   writeFileSync(`${demo.pki.directory}/access/pg/handed-out`, '')
   assert.ok(isPkiCopyOutdated(demo))
+})
+
+test('a revocation reaches the copy, also in a run that issues no certificate', async t => {
+  const { w, demo, copy } = await withRepository(t)
+  await w.run(startCluster)
+  const former = [{ kind: 'member', name: 'etcd4', serial: '7A01', isRetired: true }] as UnownedCertificate[]
+  await w.run(run => revokeFormerMembers(run, former, former))
+  assert.deepEqual(
+    [readFileSync(`${copy}/revoked-serials`, 'utf8'), isPkiCopyOutdated(demo)],
+    ['7A01\n', false],
+  )
+})
+
+test('19-remove copies the revocations that only the members had', async t => {
+  const { w, demo, copy } = await withRepository(t)
+  await w.run(startCluster)
+  const { pki, backup } = demo
+  const old = await running()
+  const crl = Buffer.from(encodeCrl(['7A01'])).toString('base64')
+  old.forge((_, query, honest) => (query.includes('base64 -w 0') ? crl : honest))
+  await old.run(remove, ['--skip-backup'], { ...old.demo, pki, backup })
+  assert.equal(readFileSync(`${copy}/revoked-serials`, 'utf8'), '7A01\n')
 })

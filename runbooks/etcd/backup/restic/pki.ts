@@ -1,5 +1,5 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import {
   type Advice,
   failed,
@@ -16,7 +16,6 @@ import type { Run } from '../../../../lib/steps/run.ts'
 import { makeUntracked } from '../../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
-import { HANDED_OUT, LOCAL_RECORD } from '../../pki/local-record.ts'
 import { FETCH_PKI, outdatedPki } from '../../pki/old-directory.ts'
 import { pkiRepository, requireOwnPkiPassword } from './credentials.ts'
 import { createRepository, restic, resticSnapshots } from './repository.ts'
@@ -31,14 +30,11 @@ const filesIn = (directory: string): string[] =>
     .filter(path => lstatSync(join(directory, path)).isFile())
     .sort()
 
-/** Covers only the files that a run cannot write again. */
+/** Hidden files are unfinished work, or the record itself. All other files count. */
 const digestOf = (directory: string): string =>
   sha256(
     filesIn(directory)
-      .filter(
-        path =>
-          [LOCAL_RECORD, HANDED_OUT, 'password'].includes(basename(path)) || /\.(crt|key|pem)$/.test(path),
-      )
+      .filter(path => !/(^|\/)\./.test(path))
       .map(path => `${sha256(readFileSync(join(directory, path)))} ${path}\n`)
       .join(''),
   )
@@ -52,7 +48,7 @@ const recordFor = (cluster: ClusterSpec, directory = cluster.pki.directory): str
 const hasPkiToCopy = (cluster: ClusterSpec): boolean =>
   pkiRepository(cluster) !== undefined && filesIn(cluster.pki.directory).length > 0
 
-/** Whether keys, certificates or the password have changed since the last copy. It does not contact the repository. */
+/** Whether a file or the password has changed since the last copy. It does not contact the repository. */
 export const isPkiCopyOutdated = (cluster: ClusterSpec): boolean =>
   hasPkiToCopy(cluster) && textOf(join(cluster.pki.directory, RECORD)) !== recordFor(cluster)
 
@@ -85,7 +81,7 @@ const uploadAndReadBack = async (cluster: ClusterSpec): Promise<void> => {
   replaceFile(join(directory, RECORD), record, 0o600)
 }
 
-/** For `run.atEnd` in a run that can create keys. With `alsoIfLostInRestic`, it also checks that the repository still has a copy. */
+/** For `run.atEnd` in a run that can change the directory. With `alsoIfLostInRestic`, it also checks that the repository still has a copy. */
 export const backUpPki = async (run: Run, { alsoIfLostInRestic = false } = {}): Promise<void> => {
   const { cluster } = run
   if (!hasPkiToCopy(cluster)) return
@@ -100,7 +96,7 @@ export const backUpPki = async (run: Run, { alsoIfLostInRestic = false } = {}): 
       // The same command could rotate a CA a second time.
       throw failed(message, {
         ...details,
-        state: `all other steps are done, but ${cluster.pki.directory} has no current copy`,
+        state: `all earlier steps are done, but ${cluster.pki.directory} has no current copy`,
         next: ['check backup.elsewhere.pki and fix the cause, then run:', runbookCommand('08-backup')],
       })
     })

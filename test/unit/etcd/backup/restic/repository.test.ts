@@ -200,6 +200,22 @@ test('another password for the copy of the CAs is tested by the next run', async
   )
 })
 
+test('each file in pki/ outdates its copy, except for hidden files', async () => {
+  const directory = join(put('client-ca.key', 'key'), '..')
+  const { backup, pki, ...spec } = withConfig()
+  const elsewhere = {
+    ...fake(`[ $1 != restore ] || cp ${directory}/* ${directory}.part`),
+    pki: { repository: 'rest:pki', passwordFile: put('password', 'other') },
+  }
+  const w = simulate({ ...spec, pki: { ...pki, directory }, backup: { ...backup, elsewhere } })
+  await w.run(backUpPki)
+  const copies = { 'revoked-serials': 1, 'peer-ca.rotating': 1, bootstrapped: 1, '.notes.swp': 0 }
+  for (const [name, count] of Object.entries(copies)) {
+    writeFileSync(join(directory, name), '7A\n')
+    assert.equal(await w.run(backUpPki), count, name)
+  }
+})
+
 test('a fetch that does not help is not advised again', async () => {
   const { w, demo } = await runningCluster()
   const oldCopy = `case $1 in snapshots) echo '[{"id":"a","time":"2026-01-01"}]' ;; restore) touch "\${4#*=}/serials" ;; esac`
