@@ -59,14 +59,23 @@ strip_comments() { # ufw ignores comments when it compares rules
   sed "s/ comment '.*'\$//"
 }
 
-# An equal unmanaged rule counts as present. Adding it again would replace its comment, and make it managed.
+# An equal unmanaged rule counts as present, and for ssh also a stricter rule. The managed rule would replace it.
+has_unmanaged() { # RULE
+  traffic=$(printf '%s\n' "${1#allow }" | strip_comments)
+  port=${traffic%/tcp} pattern="allow $traffic"
+  case $1 in *"${MANAGED}ssh"*) pattern="(allow|limit|deny|reject)( log| log-all)? $traffic" ;; esac
+  # Once ufw is on, the operator may allow ssh from fewer sources.
+  if [ -e "$UFW_WAS_OFF" ] && [ "${1##*: }" = "ssh'" ]; then
+    [ "$port" != 22 ] || port='(22|OpenSSH)'
+    pattern="$pattern|(allow|limit)( log| log-all)?(( in .*| from .*)? to [^ ]+ (port|app))? $port(/tcp| proto tcp)?"
+  fi
+  printf '%s\n' "$rules" | grep -vF "$MANAGED" | strip_comments | grep -qxE -e "$pattern"
+}
+
 ufw_missing() {
   rules=$(ufw_loaded)
-  unmanaged=$(printf '%s\n' "$rules" | grep -vF "$MANAGED" | strip_comments)
   ufw_wanted | while IFS= read -r rule; do
-    printf '%s\n' "$rules" | grep -qxF -e "$rule" ||
-      printf '%s\n' "$unmanaged" | grep -qxF -e "$(printf '%s\n' "$rule" | strip_comments)" ||
-      printf '%s\n' "$rule"
+    printf '%s\n' "$rules" | grep -qxF -e "$rule" || has_unmanaged "$rule" || printf '%s\n' "$rule"
   done
 }
 

@@ -178,6 +178,15 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   unchanged 00-preflight --limit etcd1,lb1
 }
 
+@test 'C4: a stricter ssh rule of the operator stays' {
+  guard ufw
+  wall 00-preflight --limit lb1
+  on lb1 ufw limit ssh
+  unchanged 00-preflight --limit lb1
+  [[ $(as_root lb1 ufw status) == *'22/tcp  '*LIMIT* ]]
+  as_root lb1 ufw allow ssh
+}
+
 ufw_guards() {
   eventually 20 all_serve
   opens etcd2 etcd1 2380

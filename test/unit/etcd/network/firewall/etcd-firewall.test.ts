@@ -110,6 +110,42 @@ test('an equal unmanaged rule is neither changed nor removed', t => {
   assert.deepEqual(rules(), ['allow 22/tcp', "allow 8080/tcp comment 'mine'"])
 })
 
+test('a stricter rule for ssh stays, and is not a difference', t => {
+  const listed = "allow from 10.0.9.1 to any port 22 proto tcp comment 'etcd-runbooks: ssh: listed'"
+  for (const [managed, own] of [
+    [SSH, 'limit 22/tcp'],
+    [SSH, "limit log 22/tcp comment 'mine'"],
+    [SSH, 'limit OpenSSH'],
+    [SSH, 'allow from 10.0.9.0/24 to any port 22'],
+    [SSH, 'limit in on eth1 to any app OpenSSH'],
+    [listed, 'limit from 10.0.9.1 to any port 22 proto tcp'],
+    [listed, 'deny from 10.0.9.1 to any port 22 proto tcp'],
+  ]) {
+    const { run, write, rules } = host(t)
+    write('etc/firewall.ufw', `${managed}\n`)
+    run('load')
+    write('rules', `${own}\n`)
+    assert.equal(run('check'), '', own)
+    run('load')
+    assert.deepEqual(rules(), [own])
+  }
+})
+
+test('other rules of the operator replace neither the rule for ssh nor that for a peer', t => {
+  const { run, write, rules } = host(t)
+  write('etc/firewall.ufw', `${SSH}\n${PEER}\n`)
+  // This rule alone could lock the operator out when ufw is enabled.
+  write('rules', 'allow from 192.0.2.1 to any port 22\n')
+  run('load')
+  assert.ok(rules().includes(SSH))
+  const others = [
+    ...['limit 2222/tcp', 'allow from 10.0.0.22', 'allow out 22', 'allow from any port 22', 'allow 22/udp'],
+    ...['deny from 203.0.113.9 to any port 22', 'limit from 10.0.0.12 to any port 2380 proto tcp'],
+  ]
+  write('rules', `${others.join('\n')}\n`)
+  assert.match(run('check'), /no rule: allow 22\/tcp\n.*no rule: allow from 10.0.0.12 /)
+})
+
 test('removing the rules disables ufw first, but only if it was disabled before', t => {
   for (const wasOn of [true, false]) {
     const { run, read, write, remove, files } = host(t)
