@@ -12,19 +12,28 @@ hand_out() { # CLUSTER CLIENT DIRECTORY OWNER RELOAD_COMMAND NODE...
   shift 5
   folder=/srv/etcd/pki/$cluster/access/$client
   [ ! -e "$folder/handed-out" ] || return 0
+  # 05-pki refuses an old copy of pki/, whose certificates may be revoked. 10: it found changes.
+  bin/zx runbooks/05-pki.ts --dry-run --quiet --cluster "$cluster" --hosts /srv/etcd/hosts.yaml || [ $? = 10 ] ||
+    { printf 'Not handing out %s, because 05-pki failed\n' "$folder" >&2 && return 1; }
   missed=
   for node; do
+    ssh -o BatchMode=yes "$node" true </dev/null || { missed="$missed $node" && continue; }
+    # The client's user may own DIRECTORY, and plant a link there. So chown works in a private directory.
     # A broken transfer must not leave a certificate next to the wrong key. So the files are renamed at the end.
     tar -c -C "$folder" ca.crt "$client.crt" "$client.key" | ssh -o BatchMode=yes "$node" "set -e
-      new=\$(mktemp -d $directory/.new.XXXXXX)
+      new=\$(mktemp -d)
+      trap 'rm -r \$new' EXIT
       cd \$new
       tar -x
       chown $owner: ca.crt $client.crt $client.key
-      mv ca.crt $client.crt $client.key ..
-      cd / && rmdir \$new
-      $reload" || missed="$missed $node"
+      for file in *; do mv -T \$file $directory/.\$file.new; done
+      for file in ca.crt $client.crt $client.key; do mv -T $directory/.\$file.new $directory/\$file; done
+      $reload" && continue
+    # The new files may be the cause, so the later nodes keep their working files.
+    printf 'Cannot hand out %s to %s. Later nodes are unchanged\n' "$folder" "$node" >&2
+    return 1
   done
-  [ -z "$missed" ] || { printf '%s\n' "Cannot hand out $folder to$missed" >&2 && return 1; }
+  [ -z "$missed" ] || { printf 'Cannot hand out %s to%s\n' "$folder" "$missed" >&2 && return 1; }
   # This ends the warning about the old certificate. 05-pki updates the copy of pki/ in restic, if there is one.
   touch "$folder/handed-out" &&
     bin/zx runbooks/05-pki.ts --quiet --wait 30m --cluster "$cluster" --hosts /srv/etcd/hosts.yaml

@@ -24,6 +24,7 @@ teardown_file() { lab_down; }
 # renew [NODES]: runs the example with the lab's paths. With nodes, its line for Patroni is active
 renew() {
   sed "s,^cd .*,cd $ROOT,; s,/srv/etcd/hosts.yaml,$INVENTORY,; s,/srv/etcd,$ROOT/test/lab,; s,ssh -o,ssh -F $LAB_KEYS/config -o,
+    ${RELOAD:+s,systemctl reload patroni,$RELOAD,}
     ${1:+s,^# hand_out demo\\(.*\\)root@pg1 root@pg2,hand_out $LAB\\1$1,}" "$ROOT/examples/renew-certificates.sh" >"$BATS_TEST_TMPDIR/renew"
   sh "$BATS_TEST_TMPDIR/renew"
 }
@@ -36,6 +37,14 @@ has_expired() { ! openssl x509 -checkend 0 <<<"$1"; }
   run -1 runbook all --dry-run --cluster all
   echo "$output"
   [[ $output == *'The client pg may still use its old certificate, which expires in 20 days'*'touch '*/handed-out* ]]
+}
+
+@test "the job stops at the first node that fails to reload" {
+  before=$(on pg2 cat /etc/patroni/etcd/pg.crt)
+  [ "$before" != "$(<"$FOLDER/pg.crt")" ]
+  RELOAD='systemctl reload no-such-unit' run -1 renew 'pg1 pg2'
+  [[ $output == *'to pg1. Later nodes are unchanged'* ]]
+  [ "$(on pg2 cat /etc/patroni/etcd/pg.crt)" = "$before" ]
 }
 
 @test "the job hands out the folder, and Patroni survives the old expiry and a rolling restart" {
