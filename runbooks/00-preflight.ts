@@ -54,10 +54,7 @@ export default runbook(
     prefetch,
   },
   async (run, { membersWillStart }: Variables = {}) => {
-    const { cluster, check, ensure } = run
-    const hosts = reachable(run.hosts)
-    // A member and a load balancer can share a machine.
-    const machines = hosts.filter(host => host === hosts.find(({ machine }) => machine === host.machine))
+    const { cluster, check } = run
 
     const state = await inspect(cluster)
     await checkHosts(run, reachable([...membersOf(state, run.members), ...run.loadBalancers]))
@@ -66,26 +63,35 @@ export default runbook(
     await stopIf(oldLocalRestic(cluster), reachable(run.members).map(oldResticOn))
     await run.report(missingCopyProgram(run.members))
 
-    // /etc/hosts comes first, so a machine can always resolve its own name.
-    if (cluster.hostsFile) await ensure("Write the cluster's names to /etc/hosts", machines, hostsEntries)
-    const withOldNames = cluster.hostsFile ? [] : await hostsWhere(machines, noHostsEntries)
-    if (cluster.hostsFile === false)
-      await ensure("Remove the cluster's names from /etc/hosts", withOldNames, () => [noHostsEntries])
-    else await run.report(leftoverHostsEntries(withOldNames))
-    const named = hosts.filter(host => host.hostname)
-    await ensure('Set the host names', named, host => hostname(host.hostname!))
-
-    if (cluster.firewall.tool !== 'off') return setUpFirewall(run, machines, cluster.firewall.tool)
-    const hasRules = async (host: Host) =>
-      (await compare(host, noFirewall(host))).length || hasUnverifiedChange(host, firewallUnit)
-    await run.rolling(
-      'Remove the managed firewall rules',
-      await hostsWhere(machines, hasRules),
-      noFirewall,
-      firewallService(run),
-    )
+    await setNamesAndFirewall(run)
   },
 )
+
+export async function setNamesAndFirewall(run: Run) {
+  const { cluster, ensure } = run
+  const hosts = reachable(run.hosts)
+  // A member and a load balancer can share a machine.
+  const machines = hosts.filter(host => host === hosts.find(({ machine }) => machine === host.machine))
+
+  // /etc/hosts comes first, so a machine can always resolve its own name.
+  if (cluster.hostsFile) await ensure("Write the cluster's names to /etc/hosts", machines, hostsEntries)
+  const withOldNames = cluster.hostsFile ? [] : await hostsWhere(machines, noHostsEntries)
+  if (cluster.hostsFile === false)
+    await ensure("Remove the cluster's names from /etc/hosts", withOldNames, () => [noHostsEntries])
+  else await run.report(leftoverHostsEntries(withOldNames))
+  const named = hosts.filter(host => host.hostname)
+  await ensure('Set the host names', named, host => hostname(host.hostname!))
+
+  if (cluster.firewall.tool !== 'off') return setUpFirewall(run, machines, cluster.firewall.tool)
+  const hasRules = async (host: Host) =>
+    (await compare(host, noFirewall(host))).length || hasUnverifiedChange(host, firewallUnit)
+  await run.rolling(
+    'Remove the managed firewall rules',
+    await hostsWhere(machines, hasRules),
+    noFirewall,
+    firewallService(run),
+  )
+}
 
 /** Whether this runbook would give the host its names, or its first firewall rules. */
 export async function lacksNamesOrFirewall(host: Host) {

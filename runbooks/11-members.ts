@@ -28,10 +28,11 @@ import { isOutsider, newAddress } from './etcd/cluster/identity.ts'
 import { type Marker, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { hasQuorum } from './etcd/cluster/quorum.ts'
-import { inspect, inspectMember, inspectMembers, leader, serving } from './etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
 import { hostsInMove, oldMembers } from './etcd/cluster/unfinished-move.ts'
 import { REPLACING } from './etcd/cluster/unfinished-operation.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
+import { isRevocable, unownedCertificates } from './etcd/health/unowned-certificates.ts'
 import { leftMarker, moveMarker, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { drain } from './etcd/network/drain.ts'
@@ -82,7 +83,13 @@ import {
   REPLACE_EXCEPTIONS,
   replacedHosts,
 } from './tasks/11-members/replace-checks.ts'
-import { isEnabled, retireHosts, retireMachines, revokeCertificates } from './tasks/11-members/retire.ts'
+import {
+  isEnabled,
+  releaseVirtualIp,
+  retireHosts,
+  retireMachines,
+  revokeCertificates,
+} from './tasks/11-members/retire.ts'
 import { allowedSettings, hostsToUpdate } from './tasks/11-members/settings.ts'
 
 // For 16-move.
@@ -181,6 +188,7 @@ export default runbook(
     await removeMembers(run, notVoting, leaving, withClients)
     await startVoters(run)
     await updatePeerUrls(run)
+    if (joining.length) await takeLeadership(run, voting)
     await addMembers(run, joining)
     await removeMembers(run, voting, leaving, withClients)
     const moved = await hostsInMove(await inspect(cluster))
@@ -197,10 +205,14 @@ export default runbook(
       await revokeCertificates(run, retired)
     }
     await include(partOf(tls, installWrapperAndTest))
+    await releaseVirtualIp(run, leaving)
     await include(partOf(haproxy, setUpLoadBalancers))
     await include(backup)
-    // The firewall needed its rules for the old address of a moved member until now.
+    // The firewall needed its rules for the addresses of moved and removed members until now.
     if (hasOldRules) await include(preflight)
+    const unowned = await unownedCertificates(await inspect(cluster))
+    if (unowned.some(one => one.kind === 'load-balancer' && one.isAccepted && isRevocable(one)))
+      run.suggest(['a load balancer has left too. Revoke its certificate:', runbookCommand('07-haproxy')])
     if (cluster.backup.elsewhere && losesMachine)
       await run.report(
         notice('A lost or stolen machine can still read all copies in restic', {
@@ -277,6 +289,23 @@ async function startVoters({ members, include }: Run) {
   if (joining.length && down.length) await include(settings, undefined, down)
 }
 
+/** The firewall of a member that leaves does not allow the new members. So it must not lead them. */
+async function takeLeadership({ cluster, change }: Run, entries: ListedMember[]) {
+  const state = await inspect(cluster)
+  const peers = entries.length && !leader(state) ? serving(state).slice(0, 1) : []
+  await change('Transfer leadership to a member that stays', peers, async peer => {
+    for (const entry of entries) await transferFrom(entry, peer)
+  })
+}
+
+/** Only the leader can transfer leadership. If no remaining member is the leader, it may be this member. */
+async function transferFrom(entry: ListedMember, peer: Member) {
+  const state = await inspect(peer.cluster)
+  const [url] = entry.clientUrls
+  if (url && !leader(state) && votes(state, entry))
+    await peer.change`retry_unless 'no leader endpoint given' etcdctl --endpoints=${url} move-leader ${peer.status!.id}`
+}
+
 async function removeMembers(
   run: Run<'clients-updated'>,
   entries: ListedMember[],
@@ -302,10 +331,7 @@ async function removeMember({ cluster, check, change }: Run, entry: ListedMember
         flush_links`
     await drain(cluster, entry, { disconnect: true })
 
-    // Only the leader can transfer leadership. If no remaining member is the leader, it may be this member.
-    const [url] = entry.clientUrls
-    if (url && !leader(state) && votes(state, entry))
-      await peer.change`retry_unless 'no leader endpoint given' etcdctl --endpoints=${url} move-leader ${peer.status!.id}`
+    await transferFrom(entry, peer)
     // A member that is removed while it runs fails its open requests. A regular stop finishes them.
     if (host && (await canStopBeforeRemoval(host, entry))) await host.change`${stopMember(host)}`
     const onFailure = { state: `${nameOrId(entry)} may be stopped, but still counts towards quorum` }

@@ -131,7 +131,7 @@ export default runbook(
     await renameData(run, timestamp)
 
     // Removing ufw rules can block ssh. So this change also has the rollback timer, but no second question.
-    const firewall = { ...firewallService(run), confirm: undefined, blocked: undefined }
+    const firewall = { ...firewallService(run), confirm: undefined }
     await rolling('Remove the firewall rules', machines, noFirewall, firewall)
     await ensure('Remove managed files, restore replaced files', machines, noManagedFiles)
     await ensure('Remove packages and package holds', machines, () => noManagedPackages)

@@ -14,7 +14,6 @@ import { hostsOf } from '../inventory/cluster.ts'
 import { firewallProgram, firewallRules, firewallUnit, firewallUnitFile } from '../inventory/paths.ts'
 import { type OpenPort, openPorts } from '../network/firewall/open-ports.ts'
 import { leaderLast, untilHealthy } from './restart.ts'
-import { quorumWouldBeLost } from './restart-checks.ts'
 
 /** A machine without managed rules, and without the unit that loads them. */
 export const noFirewall = ({ cluster }: Host): Resource[] => [
@@ -53,11 +52,7 @@ export function firewallService({ cluster, agreeByName }: Run): Service {
     confirm: hosts =>
       agreeByName(`Change the firewall of ${names(hosts)}, one host at a time.${ufwWarning}
 Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a new ssh login works.`),
-    // A wrong rule must not cost quorum. Nothing restarts, so small clusters do not need --allow-downtime.
-    blocked: async host =>
-      (await servingOn(host)).map(member =>
-        quorumWouldBeLost(member, true, `Not changing the firewall of ${host.name}`),
-      ),
+    // No `blocked`: a repair needs new rules while a member is down. See docs/decisions/017.
     restart: async host => sh`
       ${STOP_TIMER}
       systemctl reset-failed etcd-firewall-rollback.service 2>/dev/null || :

@@ -14,6 +14,7 @@ import { keepalivedValues } from '../../etcd/network/keepalived-config.ts'
 import { keepalivedLosses, otherVirtualIps } from '../../etcd/network/other-services.ts'
 import {
   configuredVirtualIp,
+  formerPeers,
   runsKeepalived,
   standbyFirst,
   virtualIpNotOnOneHost,
@@ -55,6 +56,7 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
     'Check that new load balancers serve clients',
     starting.length > 0 && retryDuringStartup(run, () => starting.map(servesNoClients)),
   )
+  await run.report(hosts.map(formerPeers))
   await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')])
   // Before the start, because the example configuration of RHEL's package would claim other addresses.
   await rolling('Configure keepalived', hosts, keepalivedSettings, service)

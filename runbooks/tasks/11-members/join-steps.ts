@@ -55,7 +55,8 @@ export async function addMembers(run: Run, agreed: Host[]) {
 export async function joinCluster(run: Run, host: Host) {
   if (!run.options.dryRun) await stopIf(waitFor(run.cluster, () => cannotJoin(host)))
   const member = await inspectMember(host)
-  const peer = servingPeers(member)[0]!
+  // etcd adds a member only if the asked peer is connected to all voters. The firewall of a leaving member blocks new peers.
+  const peer = servingPeers(member).find(({ status }) => status?.isLeader) ?? servingPeers(member)[0]!
   const done = joinProgress(member)
 
   if (!done.added) await addLearner(run, host, peer)

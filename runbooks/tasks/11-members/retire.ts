@@ -10,6 +10,9 @@ import { timestampFor } from '../../etcd/cluster/marker.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
 import type { UnownedCertificate } from '../../etcd/health/unowned-certificates.ts'
+import { keepalivedConfig } from '../../etcd/inventory/paths.ts'
+import { otherVirtualIps } from '../../etcd/network/other-services.ts'
+import { configuredVirtualIp } from '../../etcd/network/virtual-ip.ts'
 import { PAUSE_BACKUPS, stopMember } from '../../etcd/service/replace-data.ts'
 import { ofFormerMembers, revokeFormerMembers } from '../../etcd/service/revoke.ts'
 import { setAside } from '../../etcd/service/set-aside.ts'
@@ -29,6 +32,18 @@ export async function retireHosts(run: Run, leaving: Host[]) {
     return host.isActive || host.hasData || !host.leftAt
   })
   await retireMachines(run, removed)
+}
+
+/** The load balancers stop their advertisements to a machine that has left. It would then take the virtual IP too. */
+export async function releaseVirtualIp({ cluster, change }: Run, leaving: Host[]) {
+  const routers = await hostsWhere(reachable(leaving), async host => {
+    if (cluster.loadBalancers.some(({ machine }) => machine === host.machine)) return false
+    return (await configuredVirtualIp(host)) && !otherVirtualIps(await host.text(keepalivedConfig)).length
+  })
+  const stop = (host: Host) => host.change`
+    systemctl disable --now keepalived.service
+    flush_links`
+  await change('Stop keepalived on removed members', routers, stop)
 }
 
 /** Leaves these machines without data and backups, and with the marker file of a former member. */

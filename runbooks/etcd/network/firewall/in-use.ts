@@ -3,8 +3,10 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { newAddress } from '../../cluster/identity.ts'
+import { hasNewPeerAddress, hostIn, listEntry, unlistedMembers } from '../../cluster/member-list.ts'
 import { oldPort } from '../../cluster/pending-ports.ts'
-import { inspect } from '../../cluster/state.ts'
+import { type ClusterState, inspect } from '../../cluster/state.ts'
+import { ipAddressesOf } from '../../inventory/cluster.ts'
 import { firewallDirectory, firewallRules } from '../../inventory/paths.ts'
 import { configuredPort } from '../haproxy.ts'
 import { type OpenPort, openPorts } from './open-ports.ts'
@@ -22,25 +24,37 @@ export const hasOwnUfw = async (host: Host): Promise<boolean> => {
   return /^ENABLED=yes/m.test(settings) && marker === undefined
 }
 
-/** While a member moves, each member may still connect from its old network. */
+/** While a member moves, each member may still connect from its old network. A member that leaves keeps all its rules. */
 async function oldPeers(host: Host) {
-  const { members } = await inspect(host.cluster)
-  if (!(await hostsWhere(members, newAddress)).length) return []
+  const state = await inspect(host.cluster)
+  const isMove = (await hostsWhere(state.members, newAddress)).length > 0
+  const kept = [...unlistedMembers(state), ...state.members.filter(one => isMove && one.hasData)]
+  if (!kept.length) return []
   return [...(await installedRules(host)).matchAll(/(?:saddr|from) (\S{1,45}) .{1,80}peers: ([\w.-]+)/g)]
     .map(([, address = '', label = '']) => ({ address, label }))
-    .filter(({ address, label }) => isIP(address) && members.some(one => one.name === label && one.hasData))
+    .filter(({ address, label }) => isIP(address) && kept.some(({ name }) => name === label))
+}
+
+/** A member that leaves or is replaced votes until its removal. So new members must allow it too. */
+function leavingPeers(state: ClusterState) {
+  const replaced = state.members.filter(hasNewPeerAddress).map(member => listEntry(member)!)
+  return [...unlistedMembers(state), ...replaced]
+    .flatMap(({ peerUrls }) => peerUrls.map(hostIn))
+    .filter(address => isIP(address) && !state.members.some(one => ipAddressesOf(one).includes(address)))
+    .map(address => ({ address, label: 'in the member list' }))
 }
 
 /** `openPorts`, with the old ports and peer addresses that are still in use. */
 export async function portsInUse(host: Host): Promise<OpenPort[]> {
   const { cluster, machine } = host
   const balancer = cluster.loadBalancers.find(one => one.machine === machine)
-  const [{ members }, haproxyPort, peers] = await Promise.all([
+  const [state, haproxyPort, old] = await Promise.all([
     inspect(cluster),
     balancer && configuredPort(balancer),
     oldPeers(host),
   ])
-  const member = members.find(member => member.machine === machine)
+  const peers = [...leavingPeers(state), ...old]
+  const member = state.members.find(member => member.machine === machine)
   const current: Partial<Record<OpenPort['purpose'], number>> = {
     HAProxy: haproxyPort,
     ...(member && {

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
+import { HEADER } from '../../../../lib/resources/files.ts'
 import { strandedClients } from '../../../../runbooks/etcd/clients/endpoints.ts'
+import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { emptyCluster } from '../pki/running-cluster.ts'
 import { CLIENTS } from './programs.ts'
 
@@ -24,6 +26,7 @@ const change = async (
   demo.access = CLIENTS
   if (apiserver) mkdirSync(`${demo.pki.directory}/access/production`, { recursive: true })
   for (const machine of w.machines.values()) machine.runs = true
+  if (moves) w.write('etcd3', configFile, `${HEADER}\nadvertise-client-urls: https://10.0.0.53:2379\n`)
   await w.run(({ cluster, check }) => {
     if (moves) Object.assign(cluster.members[2]!, { address: '10.0.0.14', peerAddress: '10.0.0.14' })
     const leaving = moves ? [] : cluster.members.splice(2)
@@ -57,6 +60,10 @@ test('a client on the leaving member or on a load balancer counts', async () => 
 
 test('connections of HAProxy or of the member itself do not count as clients', async () => {
   assert.doesNotMatch(await change({ etcd3: '10.0.0.21:1\n[::ffff:10.0.0.13]:2' }), /from the endpoints/)
+})
+
+test("a member's connection to its lost address is not a client", async () => {
+  assert.doesNotMatch(await change({ etcd3: '10.0.0.53:2' }, { moves: true }), /from the endpoints/)
 })
 
 test('a kube-apiserver that is not connected anywhere stops the removal', async () => {

@@ -4,7 +4,11 @@ import { unreachable } from '../../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../../lib/resources/files.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { keepalivedValues } from '../../../../runbooks/etcd/network/keepalived-config.ts'
-import { standbyFirst, virtualIpNotOnOneHost } from '../../../../runbooks/etcd/network/virtual-ip.ts'
+import {
+  formerPeers,
+  standbyFirst,
+  virtualIpNotOnOneHost,
+} from '../../../../runbooks/etcd/network/virtual-ip.ts'
 import { type Answers, answering, hasKeepalived, holdsVirtualIp, inventory } from './fixture.ts'
 
 const ETH0 = '2: eth0    inet 10.0.0.21/24 brd 10.0.0.255 scope global eth0'
@@ -80,4 +84,15 @@ test('the holder of the virtual IP reloads last', async () => {
   assert.deepEqual(await order({ ...SET_UP, ...holdsVirtualIp('lb1') }), ['lb2', 'lb1'])
   assert.deepEqual(await order({ ...SET_UP, ...holdsVirtualIp('lb2') }), ['lb1', 'lb2'])
   assert.deepEqual(await order(SET_UP), ['lb1', 'lb2'])
+})
+
+test('a former peer is named only while its HAProxy still runs', async () => {
+  const { loadBalancers } = await answering({
+    'lb1 text': 'unicast_peer {\n 10.0.0.22\n 10.0.0.13\n 10.0.0.14\n -x\n }',
+    'lb1 output probe_ports 10.0.0.13/2379 10.0.0.14/2379': '10.0.0.13/2379 open\n10.0.0.14/2379 filtered',
+  })
+  assert.deepEqual(
+    (await formerPeers(loadBalancers[0]!)).map(({ message }) => message),
+    ['The former load balancer at 10.0.0.13 still runs, and may also take the virtual IP'],
+  )
 })

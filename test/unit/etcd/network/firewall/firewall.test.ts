@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Problem, unreachable } from '../../../../../lib/errors/problem.ts'
-import preflight from '../../../../../runbooks/00-preflight.ts'
+import { partOf } from '../../../../../lib/steps/run.ts'
+import preflight, { setNamesAndFirewall } from '../../../../../runbooks/00-preflight.ts'
 import { dataDirectory, firewallRules } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { metricsPortWithoutFirewall } from '../../../../../runbooks/etcd/network/firewall/firewall.ts'
 import { planOf } from '../../../simulation/plan.ts'
@@ -138,12 +139,26 @@ test('members must reach both ports with new connections, and load balancers the
     )
 })
 
-test('while a member is down, the rules of the other members do not change', async () => {
-  const w = running()
+test('while a member is down, the rules change, and a wrong rule still rolls back', async () => {
+  let isWrong = false
+  const w = running({}, { testLogin: async () => (isWrong ? unreachable('no login') : undefined) })
   await w.run(preflight)
   w.crash('etcd3')
-  const change = (hosts: string) =>
-    w.run(preflight, ['--limit', hosts], guarded('{ tool: nftables, clients: [] }'))
-  await assert.rejects(change('etcd2'), /Not changing the firewall of etcd2: etcd3 is down/)
-  assert.equal(await change('etcd3,lb1'), 2)
+  assert.equal(await w.run(preflight, [], guarded('{ tool: nftables, clients: [] }')), 5)
+  const rules = w.rules()
+  isWrong = true
+  await assert.rejects(w.run(preflight, ETCD1, guarded('off')), /etcd1 did not accept the change/)
+  assert.equal(w.rules(), rules)
+})
+
+test('an unlisted member keeps its peer rules until it has left, also on a host without rules', async () => {
+  for (const hadRules of [true, false]) {
+    const w = running()
+    const [etcd1, etcd2, etcd3] = NFTABLES.members
+    const withSource = { ...NFTABLES, members: [etcd1!, etcd2!, { ...etcd3!, addresses: ['10.9.0.13'] }] }
+    if (hadRules) await w.run(preflight, ETCD1, withSource)
+    await w.run(partOf(preflight, setNamesAndFirewall), ETCD1, { ...NFTABLES, members: [etcd1!, etcd2!] })
+    assert.match(w.rules()!, /saddr 10.0.0.13 tcp dport 2380 accept/)
+    assert.equal(w.rules()!.includes('saddr 10.9.0.13 tcp dport 2380 accept'), hadRules)
+  }
 })
