@@ -14,7 +14,7 @@ import { unmountedBackups, unmountedData } from '../cluster/mounts.ts'
 import { hasQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
-import { backupDirectory, dataDirectory, ETCD_USER, unitFile } from '../inventory/paths.ts'
+import { backupDirectory, dataDirectory, ETCD_USER, firewallRules, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
 import { dataFault, failsToStart, ifQuorumLacksData, survivorsOf } from './data.ts'
 import { lacksVotes } from './election.ts'
@@ -60,7 +60,10 @@ const canResumeBootstrap = ({ members }: ClusterState): boolean => {
 const preparation = async (state: ClusterState, members: Member[]): Promise<RunbookCommand[]> => {
   const ownsDirectory = async (member: Member) =>
     (await member.file(dataDirectory(state, member)))?.owner === ETCD_USER
+  const { tool } = state.firewall
   const neededOn = await gather({
+    '00-preflight':
+      tool === 'off' ? [] : hostsWhere(members, async one => !(await one.file(firewallRules[tool]))),
     '01-install': members.filter(member => !member.isInstalled),
     '02-unit': members.filter(member => !member.settingsTexts[unitFile]),
     '03-datadir': hostsWhere(members, async member => !(await ownsDirectory(member))),

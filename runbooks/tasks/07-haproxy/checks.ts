@@ -71,12 +71,12 @@ export function wouldEndOtherServices({ name, loadBalancers }: Run, driftOf: (ho
   })
 }
 
-/** ufw would block a new haproxy.port, and nftables would not filter it. */
-export function portWithoutFirewall({ cluster: { haproxy }, loadBalancers }: Run) {
+/** ufw would block a new haproxy.port, and nftables would not filter it. A new load balancer has no rules at all. */
+export function portWithoutFirewall({ cluster: { haproxy, firewall }, loadBalancers }: Run) {
   return reachable(loadBalancers).map(async host => {
-    if (((await configuredPort(host)) ?? haproxy.port) === haproxy.port) return
-    const rules = await installedRules(host)
-    if (!rules || new RegExp(` ${haproxy.port}[ /].*HAProxy`).test(rules)) return
+    const [port, rules] = await Promise.all([configuredPort(host), installedRules(host)])
+    if (port === haproxy.port || new RegExp(` ${haproxy.port}[ /].*HAProxy`).test(rules)) return
+    if (!rules && (port || firewall.tool === 'off')) return
     return refused(`The firewall of ${host.name} has no rule for haproxy.port ${haproxy.port} yet`, {
       state: NO_CHANGE,
       next: runbookCommand('all'),

@@ -11,7 +11,7 @@ import { includedMembers, type RestoreRun, validateOptions } from './options.ts'
 import { confirmRestore } from './patroni.ts'
 import { restoreQuestion, showComparison } from './preview.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './progress.ts'
-import { prepareSetUp, setUpNewMachines } from './set-up.ts'
+import { admitNewMachines, prepareSetUp, setUpNewMachines } from './set-up.ts'
 import { chooseScheme } from './settings.ts'
 import { versionMismatch } from './version.ts'
 
@@ -30,7 +30,9 @@ export async function checkAndPrepare(run: RestoreRun) {
   await chooseScheme(run)
   if (options.own.has('set-up')) await setUpNewMachines(run)
   await check('Check that the members can be restored', cannotRestore(run))
-  if (!options.own.has('rehearse')) await giveDataParentsToRoot(run, includedMembers(run), parentDirectory)
+  if (options.own.has('rehearse')) return interrupted
+  await admitNewMachines(run)
+  await giveDataParentsToRoot(run, includedMembers(run), parentDirectory)
   return interrupted
 }
 

@@ -1,5 +1,7 @@
-import { listOption, runbookCommand, warning } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { listOption, notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { listed } from '../../../lib/util/text.ts'
+import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
 import { missingAuth } from '../../etcd/clients/users.ts'
 import { mustStayOff } from '../../etcd/health/left-out.ts'
 import { mustApplyAccess } from './access.ts'
@@ -16,6 +18,7 @@ export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni
   await report(
     use === 'yes' && warning('Patroni needs a restart: see “Restore under Patroni” in docs/restore.md'),
     missingAuth(cluster),
+    clientsToRestart(cluster),
   )
   suggest([
     absent.length > 0 && mustStayOff(absent),
@@ -23,7 +26,21 @@ export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni
       use === 'yes' && 'After the steps for Patroni below, run:',
       runbookCommand('13-client-access', limit),
     ],
+    // The load balancers and the backups do not know new machines yet.
+    options.own.has('set-up') && !absent.length && cluster.restoredPhase !== 'plain' && runbookCommand('all'),
     use !== 'yes' && [runbookCommand('status'), runbookCommand('08-backup', '--now', limit)],
     use !== 'no' && (await restartPatroni(members[0]!, use)),
   ])
+}
+
+/** etcd does not answer a request with a token from before the restore. Patroni has its own steps. */
+function clientsToRestart(cluster: Cluster) {
+  const withPassword = clientFolders(cluster)
+    .filter(({ access, program }) => cluster.authentication && usesGateway(access) && program !== 'patroni')
+    .map(({ user }) => user)
+  return [
+    withPassword.length > 0 &&
+      warning(`Restart ${listed(withPassword)}: a client with a password hangs until it logs in again`),
+    notice('Restart each client with a cache or a watch. It may still have keys from before the restore'),
+  ]
 }

@@ -192,3 +192,10 @@ test('keepalived does not start behind a closed port', async t => {
   await assert.rejects(w.run(haproxy), { message: 'Port 2379 of lb2 is not reachable' })
   assert.doesNotMatch(w.log.join(), /keepalived\.service/)
 })
+
+test('a new load balancer does not start before its firewall', async () => {
+  const w = hosts()
+  const refusal = { exit: 5, message: /firewall of lb1 has no rule/ }
+  await assert.rejects(w.run(haproxy, [], inventory('firewall: nftables')), refusal)
+  assert.deepEqual(w.log, [])
+})

@@ -4,6 +4,8 @@ import { test } from 'node:test'
 import datadir from '../../../../runbooks/03-datadir.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import members from '../../../../runbooks/11-members.ts'
+import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
+import { lostData } from '../../../../runbooks/etcd/health/recovery.ts'
 import { giveOldDataToEtcd } from '../../../../runbooks/tasks/03-datadir/existing-files.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { started, withConfig } from '../../simulation/started.ts'
@@ -59,6 +61,19 @@ test('next to an empty member, a rebuilt machine is prepared before its start', 
   await w.run(datadir)
   const warning = JSON.stringify(w.events.map(event => 'next' in event && event.next))
   assert.match(warning, /^(?!.*03-datadir).*04-cluster/)
+})
+
+test('the advice for a rebuilt machine loads its firewall before its start', async () => {
+  const w = await rebuilt('http://10.0.0.11:2380')
+  w.wipe('etcd3')
+  const guarded = { ...demo, firewall: { ...demo.firewall, tool: 'nftables' as const } }
+  let next = ''
+  await w.run(
+    async ({ cluster }) => (next = adviceText((await lostData(await inspect(cluster)))?.details.next)),
+    [],
+    guarded,
+  )
+  assert.match(next, /00-preflight\S* --limit etcd1\s.*04-cluster/s)
 })
 
 test('09-restore --set-up also sets up a rebuilt machine that has data', async () => {
