@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
-import { usage } from '../../../lib/errors/problem.ts'
+import { type Advice, usage } from '../../../lib/errors/problem.ts'
+import { command } from '../../../lib/util/quote.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { supports } from '../inventory/releases.ts'
 import { CA_KINDS, hasProvidedCertificates, isExternalCa } from './ca.ts'
@@ -29,12 +30,28 @@ export const allowedPeerNames = (cluster: ClusterSpec): AllowedPeerNames => {
     })
   if (isSetInInventory(cluster)) return {}
   if (!hasProvidedCertificates(cluster, 'peer')) return { 'allowed-cn': [peerCommonName(cluster)] }
-  const names = nameOfOnlyPeers(readProvidedCertificates(cluster)!)
+  const provided = readProvidedCertificates(cluster)!
+  const names = nameOfOnlyPeers(provided)
   if (names) return names
   throw usage('etcd cannot distinguish the peer certificates from client certificates', {
     because,
-    next: 'reissue all peer certificates with one common name, or one DNS name, that no client has. Or give peers their own CA (peer-ca.pem)',
+    next:
+      renameSpareFiles(provided) ??
+      'reissue all peer certificates with one common name, or one DNS name, that no client has. Or give peers their own CA (peer-ca.pem)',
   })
+}
+
+/** The certificate of an unlisted member counts as that of a client. Undefined if such files are not the cause. */
+const renameSpareFiles = (provided: Provided): Advice => {
+  const used = provided.pairs.map(({ file }) => file)
+  const allows = (...more: ProvidedFile[]) => nameOfOnlyPeers({ ...provided, files: [...used, ...more] })
+  const spare = provided.files.filter(file => !allows(file))
+  if (!allows() || !spare.length) return
+  return [
+    'these files have the name of the members. If a client uses one, reissue it with another name.',
+    'If they belong to former or future members, rename them. Then run the same command again:',
+    spare.map(({ path }) => command`mv ${path} ${`${path}.unused`}`),
+  ]
 }
 
 /** The same refusal, for runbooks that install certificates before they write settings. */

@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict'
+import { execSync } from 'node:child_process'
 import { rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { allowedPeerNames } from '../../../../runbooks/etcd/pki/allowed-peer-names.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
 import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
 
@@ -39,6 +42,24 @@ test('peer certificates without such a name are refused', needs('openssl'), () =
     assert.throws(() => guard(demo()), { exit: 2, message })
   }
 })
+
+test(
+  'the refusal names the file of an unlisted member, and its command ends the refusal',
+  needs('openssl'),
+  () => {
+    const { certs, demo } = providedCertificates()
+    for (const name of [...MEMBERS, 'etcd4']) certs.member(name, { subject: '/CN=members' })
+    assert.throws(
+      () => guard(demo()),
+      ({ details }: Problem) => {
+        const commands = adviceText(details.next).match(/^mv .*/gm)!
+        assert.deepEqual(commands, [`mv ${certs.at('etcd4.pem')} ${certs.at('etcd4.pem.unused')}`])
+        return !execSync(commands[0]!).length
+      },
+    )
+    assert.deepEqual(guard(demo()), { 'allowed-cn': ['members'] })
+  },
+)
 
 test('a missing or damaged CA file does not count as a separate CA', needs('openssl'), () => {
   for (const damage of [rmSync, (path: string) => writeFileSync(path, 'version https://git-lfs')]) {
