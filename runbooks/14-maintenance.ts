@@ -1,14 +1,23 @@
-import { failed, firstFailure, refused, runbookCommand, stopIf, warning } from '../lib/errors/problem.ts'
+import {
+  allProblems,
+  failed,
+  firstFailure,
+  refused,
+  runbookCommand,
+  stopIf,
+  warning,
+} from '../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh, withCleanup } from '../lib/steps/script.ts'
+import { mayBeRefused } from '../lib/steps/steps.ts'
 import { recheck, waitFor } from '../lib/steps/wait.ts'
 import { attempt } from '../lib/util/functions.ts'
 import { ago, bytes, listed, names } from '../lib/util/text.ts'
 import { clientsOf } from './etcd/clients/endpoints.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { comparableHashes } from './etcd/cluster/data-comparison.ts'
-import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
+import { MOVE_DATA, tooLittleSpace, WAL_FILES } from './etcd/cluster/disk-space.ts'
 import { writeJson } from './etcd/cluster/marker.ts'
 import { unlistedMembers } from './etcd/cluster/member-list.ts'
 import { fullDatabase, isFragmented, raiseQuota } from './etcd/cluster/quota.ts'
@@ -94,7 +103,10 @@ export default runbook(
     const mustCompact = isOverQuota && compacted < revision
 
     const fragmented = leaderLast(mustCompact ? members : await hostsWhere(members, isWorthDefragmenting))
-    await check('Check the disk space for a copy of each database', fragmented.map(noSpaceForCopy))
+    // In a full database, only the compaction shows how much a copy needs.
+    const noSpace = await allProblems(fragmented.map(noSpaceForCopy))
+    if (!isOverQuota) await check('Check the disk space for a copy of each database', noSpace)
+    else if (options.dryRun && fullDatabase(state)) await report(noSpace.map(mayBeRefused))
     const outage = fragmented[0] && keepsQuorum && neededByClients(run, fragmented[0])
     await run.checkRealRun('Check that quorum holds while a member pauses', outage)
     // A full cluster already refuses writes, and restarts would delay its recovery.
@@ -108,15 +120,23 @@ export default runbook(
     await endDrains(run)
 
     const slow = dataTimeout(cluster)
-    if (mustCompact)
+    // etcd counts freed space only at its next commits, and a full cluster has none. Each compaction makes its member commit.
+    const compact = (member: Host, before: number) =>
+      member.change(
+        slow,
+      )`retry_unless 'has been compacted' etcdctl ${commandTimeoutFlag(cluster)} compact ${before} --physical`
+    if (isOverQuota)
       await change(
         `Compact all revisions before ${revision}`,
-        oneMember,
-        member => member.change(slow)`etcdctl ${commandTimeoutFlag(cluster)} compact ${revision} --physical`,
+        fragmented,
+        member => compact(member, revision - 1).then(() => compact(member, revision)),
         slow,
       )
 
     for (const member of fragmented) {
+      const skipped = isOverQuota && (await fitsWithoutCopy(member))
+      await report(skipped)
+      if (skipped) continue
       const isOffline = offline.includes(member)
       const work = () => defragment(run, member, { isOffline, keepsQuorum, members })
       if (isOffline) await change(`Stop, defragment and start ${member.name}`, [member], work, slow)
@@ -290,9 +310,20 @@ async function neededByClients({ options }: Run, member: Member, doing = `Not de
   )
 }
 
-/** etcd writes the new database next to the old database. */
-function noSpaceForCopy(member: Member) {
-  return tooLittleSpace(member, member.status?.used ?? 0, 'a defragmentation')
+/** etcd writes the new database next to the old database. The log of a full cluster hardly grows. */
+async function noSpaceForCopy(member: Member) {
+  const log = (await isFull(member.cluster)) ? 0 : WAL_FILES
+  return tooLittleSpace(member, member.status?.used ?? 0, 'a defragmentation', log)
+}
+
+/** After the quota was raised, the alarm can end without a defragmentation that has no room. Returns a warning then. */
+async function fitsWithoutCopy(host: Host) {
+  const member = await inspectMember(host)
+  const problem = !fullDatabase({ members: [member] }) && (await noSpaceForCopy(member))
+  return (
+    problem &&
+    warning(`Not defragmenting: ${problem.message}`, { next: ['free space there soon.', MOVE_DATA] })
+  )
 }
 
 /** A load balancer that is off cannot drain a member. Only an alarm is urgent enough to risk that. */

@@ -71,11 +71,12 @@ export const volumesOf = async (host: Host, directories = directoriesOf(host)): 
 export const volumeWith = async (host: Host, content: Directory['content']): Promise<Volume | undefined> =>
   (await volumesOf(host)).find(volume => volume.content === content)
 
-/** A member has no room for `size` more bytes of data and two log files. `work` is a noun, such as `the restore`. */
+/** A member has no room for `size` more bytes of data and `log` bytes of log files. `work` is a noun, such as `the restore`. */
 export const tooLittleSpace = async (
   host: Host,
   size: number,
   work: string,
+  log = WAL_FILES,
 ): Promise<Problem | undefined> => {
   // Only these directories, because a hung mount for backups must not block a repair.
   const [data, wal] = await volumesOf(host, directoriesOf(host).filter(isData))
@@ -96,7 +97,7 @@ export const tooLittleSpace = async (
       },
     )
   }
-  return (data && refuse(data, size + WAL_FILES)) ?? (wal && refuse(wal, WAL_FILES))
+  return (data && refuse(data, size + log)) ?? (wal && refuse(wal, log))
 }
 
 /** The data directory cannot be renamed. */

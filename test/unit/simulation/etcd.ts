@@ -67,6 +67,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
       if (!hasQuorum()) return 'no quorum'
       return database.alarm && words.includes('put') ? 'mvcc: database space exceeded' : undefined
     },
+    retry_unless: (...words) => functions['etcdctl']!(...words),
     etcdctl: (m, words) => {
       if (words.includes('defrag')) m.size = database.used + database.overhead
       if (words.includes('move-leader')) database.leader = cluster.members[Number(words.at(-1)) - 1]!.name

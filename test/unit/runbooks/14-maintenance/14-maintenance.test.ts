@@ -19,6 +19,9 @@ const serving = async (more?: More, spec = cluster()) => {
   return w
 }
 
+/** The compaction frees nothing. */
+const KEEPS_ALL = { retry_unless: () => {} }
+
 test('without fragmentation, it only shows the sizes', async () => {
   const w = await serving()
   assert.equal(await w.run(maintenance), 0)
@@ -44,9 +47,11 @@ test('a full cluster is compacted, defragmented with its leader last, and takes 
   await whole.run(maintenance)
   const { log } = whole
   assert.deepEqual(
-    log.filter(line => line.includes(': etcdctl')).map(line => line.replace(/etcdctl (--\S+ )?/, '')),
+    log
+      .filter(line => /: etcdctl| compact /.test(line))
+      .map(line => line.replace(/ .*etcdctl (--\S+ )?/, ' ')),
     [
-      'etcd1: compact 7 --physical',
+      ...[6, 7].flatMap(revision => [2, 3, 1].map(at => `etcd${at}: compact ${revision} --physical`)),
       'etcd2: defrag',
       'etcd3: defrag',
       'etcd1: move-leader 2',
@@ -121,20 +126,33 @@ test('the alarm is disarmed although a small database stays half empty, or even 
 })
 
 test('the alarm stays if the database is still full', async () => {
-  const w = await serving()
+  const w = await serving({ functions: KEEPS_ALL })
   w.fill()
-  w.database.compacted = 7
   await assert.rejects(w.run(maintenance), { exit: 1, message: 'The database is still full' })
   assert.equal(w.database.alarm, true)
 })
 
-test('nothing is compacted if a disk has no room for a copy of the database', async () => {
+test('a disk needs room only for the data that the compaction leaves', async () => {
   const w = await serving()
   w.fill()
-  for (const m of w.machines.values()) m.free = 2e9
-  for (const words of [[], ['--dry-run']])
-    await assert.rejects(w.run(maintenance, words), { exit: 5, message: /2.0 GB free.* needs 2.1 GB/ })
-  assert.deepEqual(w.log, [])
+  for (const m of w.machines.values()) m.free = 2e6
+  await w.run(maintenance, ['--dry-run'])
+  assert.match(JSON.stringify(w.events), /would be refused, unless its earlier steps fix this.*2.0 MB free/)
+  await w.run(maintenance)
+  assert.equal(w.database.alarm, false)
+})
+
+test('no member defragments without room for its live data, but a raised quota ends the alarm', async t => {
+  skipWaits(t)
+  const w = await serving({ functions: KEEPS_ALL })
+  w.fill()
+  for (const m of w.machines.values()) m.free = 1e9
+  await assert.rejects(w.run(maintenance), { exit: 5, message: /1.0 GB free.* needs 2.0 GB/ })
+  for (const m of w.machines.values()) m.loaded = 'quota-backend-bytes: 3000000000'
+  await w.run(maintenance)
+  assert.equal(w.database.alarm, false)
+  assert.doesNotMatch(w.log.join(), /defrag/)
+  assert.match(JSON.stringify(w.events), /Not defragmenting: etcd2 has 1.0 GB free/)
 })
 
 const USED_DIRECTLY = { client: '10.0.9.9:40000', mode: '0755', used: 100e6 }
