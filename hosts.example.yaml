@@ -224,9 +224,9 @@ clusters:
       # before.
       #ssh: [ 10.9.0.0/16 ]
     # Clients by name, each with its program (`patroni`, `apisix`, `kubernetes`), its writable key
-    # prefixes, or a map of `write`, `read` and `all`. 13-client-access writes their certificates
-    # and configuration, and revokes clients that you remove. Until it switches authentication on,
-    # every client certificate has full access.
+    # prefixes, or a map of `write`, `read` and `all`. Only in the map may a prefix end without a
+    # slash. 13-client-access writes their certificates and configuration, and revokes clients that
+    # you remove. Until it switches authentication on, every client certificate has full access.
     #access: { pg-main: { patroni: /service/ }, production: { kubernetes: true }, billing: /billing/ }
     # Whether 13-client-access switches authentication on for the clients under `access`. It never
     # switches it off.

@@ -217,13 +217,19 @@ export const section = <K extends Keys>(keys: K): Section<K> => {
   }
 }
 
-/** A section that can also be written as only the value of `key`. */
-export const shorthand = <K extends Keys>(key: keyof K & string, full: Section<K>): Section<K> => ({
+/** A section that can also be written as only the value of `key`. `short` reads that form. */
+export const shorthand = <K extends Keys>(
+  key: keyof K & string,
+  full: Section<K>,
+  short = full,
+): Section<K> => ({
   ...full,
   json: { anyOf: [jsonOf(full.keys[key]!), full.json] },
   read: (value, location) => {
     if (Array.isArray(value) && full.keys[key]!.type.json['type'] !== 'array')
       return invalid(location, `is a list. Write one ${key}, IPv6 without brackets`)
-    return full.read(value === null || isMap(value) ? value : { [key]: value }, location)
+    return value === null || isMap(value)
+      ? full.read(value, location)
+      : short.read({ [key]: value }, location)
   },
 })

@@ -1,6 +1,7 @@
 import {
   directory,
   domain,
+  folderRule,
   GROUP,
   localPath,
   nameRule,
@@ -132,6 +133,9 @@ const access = section({
   },
 })
 
+const folders = list(text('a key prefix such as /team-a/', folderRule))
+const shortAccess = section({ ...access.keys, write: { ...access.keys.write, type: folders } })
+
 const monitoring = section({
   from: {
     about:
@@ -188,8 +192,8 @@ const cluster = section({
   },
   access: {
     about:
-      'Clients by name, each with its program (`patroni`, `apisix`, `kubernetes`), its writable key prefixes, or a map of `write`, `read` and `all`. 13-client-access writes their certificates and configuration, and revokes clients that you remove. Until it switches authentication on, every client certificate has full access.',
-    type: mapOf('client', userRule, shorthand('write', access)),
+      'Clients by name, each with its program (`patroni`, `apisix`, `kubernetes`), its writable key prefixes, or a map of `write`, `read` and `all`. Only in the map may a prefix end without a slash. 13-client-access writes their certificates and configuration, and revokes clients that you remove. Until it switches authentication on, every client certificate has full access.',
+    type: mapOf('client', userRule, shorthand('write', access, shortAccess)),
     example: {
       'pg-main': { patroni: '/service/' },
       production: { kubernetes: true },
