@@ -68,7 +68,7 @@ export default runbook(
     if (withoutExporter.length)
       await report(
         notice(
-          `Backups and certificates on ${names(withoutExporter)} have no alerts, because ${textfiles} is missing. Install node_exporter there. The next backup then writes the metrics`,
+          `${textfiles} is missing on ${names(withoutExporter)}. Install node_exporter there, or the alert EtcdNoBackupMetrics fires. The next backup then writes the metrics`,
         ),
       )
 
@@ -113,5 +113,7 @@ function alertValues(cluster: ClusterSpec, backupSeconds = DAY) {
     // Short-lived certificates must not fire the alert all the time.
     renewalSeconds: Math.min(14, pki.leafDays / 4) * DAY,
     backupSeconds,
+    hasCopies: Boolean(cluster.backup.elsewhere),
+    textfiles: cluster.monitoring.textfiles,
   }
 }

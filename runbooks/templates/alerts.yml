@@ -11,7 +11,7 @@ groups:
           summary: etcd {{ cluster }} accepts no writes, or Prometheus cannot reach it
           description: >-
             {{ $value }} of {{ members }} members have a leader, and {{ quorum }} are needed.
-            Find the cause: zx runbooks/status.ts {{ clusterOptions }}
+            Find the cause: npx zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdMemberDown
         expr: up{job="etcd", cluster="{{ cluster }}"} == 0 or etcd_server_has_leader{cluster="{{ cluster }}"} == 0
@@ -21,7 +21,7 @@ groups:
           summary: '{{ $labels.instance }} of etcd {{ cluster }} does not serve clients'
           description: >-
             {{ $labels.instance }} is down, or cannot connect to its peers. The cluster now tolerates fewer failures.
-            Find the cause: zx runbooks/status.ts {{ clusterOptions }}
+            Find the cause: npx zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdFull
         # etcd refuses writes until the NOSPACE alarm is disarmed, even with free space. The alarm has no reliable metric:
@@ -35,7 +35,7 @@ groups:
           summary: etcd {{ cluster }} is full
           description: >-
             It refuses writes, or soon will.
-            Free space and disarm the alarm: zx runbooks/14-maintenance.ts {{ clusterOptions }}
+            Free space and disarm the alarm: npx zx runbooks/14-maintenance.ts {{ clusterOptions }}
 
       - alert: EtcdNearlyFull
         expr: etcd_mvcc_db_total_size_in_bytes{cluster="{{ cluster }}"} / etcd_server_quota_backend_bytes > 0.8
@@ -45,7 +45,7 @@ groups:
           summary: '{{ $labels.instance }} of etcd {{ cluster }} has used {{ $value | humanizePercentage }} of its quota'
           description: >-
             At 100 % the cluster refuses writes.
-            Compact and defragment: zx runbooks/14-maintenance.ts {{ clusterOptions }}
+            Compact and defragment: npx zx runbooks/14-maintenance.ts {{ clusterOptions }}
 
       - alert: EtcdCorrupt
         # The alarm has a metric only since etcd 3.6. All versions count the writes that it refuses.
@@ -58,46 +58,61 @@ groups:
           summary: Members of etcd {{ cluster }} have different data
           description: >-
             Do not restart any member now. After the repair, this alert may fire until the members restart.
-            Find the corrupt member: zx runbooks/status.ts {{ clusterOptions }}
+            Find the corrupt member: npx zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdCertificateExpiring
         # A CA fires earlier, because all its clients need new certificates.
         expr: >-
-          etcd_certificate_not_after_timestamp_seconds{cluster="{{ cluster }}"} - time() < {{ renewalSeconds }} or
-          etcd_certificate_not_after_timestamp_seconds{cluster="{{ cluster }}", certificate=~".*-ca.crt"} - time() < 60 * 86400
+          min by (member, certificate) (
+          etcd_certificate_not_after_timestamp_seconds{etcd_cluster="{{ cluster }}"} - time() < {{ renewalSeconds }} or
+          etcd_certificate_not_after_timestamp_seconds{etcd_cluster="{{ cluster }}", certificate=~".*-ca.crt"} - time() < 60 * 86400)
         for: 5m
-        labels: { severity: warning }
+        labels: { severity: warning, cluster: '{{ cluster }}' }
         annotations:
           summary: '{{ $labels.certificate }} on {{ $labels.member }} of etcd {{ cluster }} expires in {{ $value | humanizeDuration }}'
           description: >-
             Connections fail after it expires. Renew it without downtime. The next backup then clears this alert:
-            zx runbooks/12-rotate-certificates.ts{{ if match "-ca" $labels.certificate }} --ca{{ end }} {{ clusterOptions }}
+            npx zx runbooks/12-rotate-certificates.ts{{ if match "-ca" $labels.certificate }} --ca{{ end }} {{ clusterOptions }}
 
       - alert: EtcdNoBackup
         # A time in the future counts as no backup. The clocks may differ by 5 minutes.
         expr: >-
-          time() - max by (cluster) (etcd_backup_last_success_timestamp_seconds{cluster="{{ cluster }}"} < time() + 300
-          or etcd_backup_last_success_timestamp_seconds{cluster="{{ cluster }}"} * 0) > 2 * {{ backupSeconds }}
+          time() - max(etcd_backup_last_success_timestamp_seconds{etcd_cluster="{{ cluster }}"} < time() + 300
+          or etcd_backup_last_success_timestamp_seconds{etcd_cluster="{{ cluster }}"} * 0) > 2 * {{ backupSeconds }}
         for: 5m
-        labels: { severity: warning }
+        labels: { severity: warning, cluster: '{{ cluster }}' }
         annotations:
           summary: etcd {{ cluster }} has no good backup{{ if lt $value 1e9 }} newer than {{ $value | humanizeDuration }}{{ end }}
           description: >-
             Every member has missed at least two backups.
-            Take a backup now, or see its error: zx runbooks/08-backup.ts --now {{ clusterOptions }}
+            Take a backup now, or see its error: npx zx runbooks/08-backup.ts --now {{ clusterOptions }}
 
       - alert: EtcdNoBackupCopy
         # Members report this metric only with backup.elsewhere.
         expr: >-
-          time() - max by (cluster) (etcd_backup_last_copy_timestamp_seconds{cluster="{{ cluster }}"} < time() + 300
-          or etcd_backup_last_copy_timestamp_seconds{cluster="{{ cluster }}"} * 0) > 2 * {{ backupSeconds }}
+          time() - max(etcd_backup_last_copy_timestamp_seconds{etcd_cluster="{{ cluster }}"} < time() + 300
+          or etcd_backup_last_copy_timestamp_seconds{etcd_cluster="{{ cluster }}"} * 0) > 2 * {{ backupSeconds }}
         for: 5m
-        labels: { severity: warning }
+        labels: { severity: warning, cluster: '{{ cluster }}' }
         annotations:
           summary: etcd {{ cluster }} has no copy in restic{{ if lt $value 1e9 }} newer than {{ $value | humanizeDuration }}{{ end }}
           description: >-
             Recent backups would be lost with the members.
-            Copy a backup now, or see its error: zx runbooks/08-backup.ts --now {{ clusterOptions }}
+            Copy a backup now, or see its error: npx zx runbooks/08-backup.ts --now {{ clusterOptions }}
+
+      - alert: EtcdNoBackupMetrics
+        expr: >-
+          absent(etcd_backup_last_success_timestamp_seconds{etcd_cluster="{{ cluster }}"})
+          {% if hasCopies %}
+          or absent(etcd_backup_last_copy_timestamp_seconds{etcd_cluster="{{ cluster }}"})
+          {% endif %}
+        for: 5m
+        labels: { severity: warning, cluster: '{{ cluster }}' }
+        annotations:
+          summary: The alerts for the backups and certificates of etcd {{ cluster }} have no data
+          description: >-
+            Prometheus must scrape node_exporter on the members, and node_exporter must read {{ textfiles }}.
+            Then write the metrics: npx zx runbooks/08-backup.ts --now {{ clusterOptions }}
 
       - alert: EtcdSlowDisk
         expr: >-
@@ -110,7 +125,7 @@ groups:
           description: >-
             Slow disk syncs delay every write and cause leader elections.
             Stop other work on that disk, or give etcd its own SSD.
-            Check the members: zx runbooks/status.ts {{ clusterOptions }}
+            Check the members: npx zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdOpenFiles
         expr: process_open_fds{job="etcd", cluster="{{ cluster }}"} / process_max_fds > 0.75
@@ -120,7 +135,7 @@ groups:
           summary: '{{ $labels.instance }} of etcd {{ cluster }} has used {{ $value | humanizePercentage }} of its limit of open files'
           description: >-
             Near the limit it accepts no new clients. Usually a client leaks connections.
-            Find that client: zx runbooks/status.ts {{ clusterOptions }}
+            Find that client: npx zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdLeaderChanges
         expr: max by (cluster) (increase(etcd_server_leader_changes_seen_total{cluster="{{ cluster }}"}[15m])) > 8
@@ -130,4 +145,4 @@ groups:
           summary: etcd {{ cluster }} has changed its leader {{ $value | printf "%.0f" }} times in 15 minutes
           description: >-
             Clients wait during each election. The usual causes are slow disks, high load and network problems.
-            Check the disks and the peer connections: zx runbooks/status.ts {{ clusterOptions }}
+            Check the disks and the peer connections: npx zx runbooks/status.ts {{ clusterOptions }}

@@ -281,7 +281,8 @@ publish() { # NAME: writes the standard input to the current directory
 write_metrics() {
   cd -P "$TEXTFILES" 2>/dev/null || return 0
   [ "$PWD" = "$TEXTFILES" ] || die 2 "$TEXTFILES leads to $PWD. Set monitoring.textfiles to a path without links"
-  labels="cluster=\"$CLUSTER\",member=\"$MEMBER\""
+  # Prometheus renames the label cluster if the job of node_exporter has it too.
+  labels="cluster=\"$CLUSTER\",etcd_cluster=\"$CLUSTER\",member=\"$MEMBER\""
   saved=0
   for file in "$DIRECTORY/$CLUSTER-$MEMBER"-*.json; do
     if [ -e "$file" ] && [ "$(date -r "$file" +%s)" -le "$(date +%s)" ]; then saved=$(date -r "$file" +%s); fi

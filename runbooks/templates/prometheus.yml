@@ -3,7 +3,7 @@
 # Add the items below to the lists rule_files and scrape_configs in /etc/prometheus/prometheus.yml.
 # Do not append this file: Prometheus refuses a key that appears twice. Test the result:
 #   promtool check config /etc/prometheus/prometheus.yml
-# For another cluster, add a line to both lists.
+# For another cluster, add a line to rule_files, and to each list of files.
 {% if isLoopbackOnly %}
 # Without monitoring.from in the inventory, only an agent on a member itself can read its metrics.
 # Keep only that member's line in the agent's targets.json.
@@ -15,3 +15,10 @@ scrape_configs:
     file_sd_configs:
       - files:
           - etcd/{{ cluster }}/targets.json
+  # node_exporter has the metrics of backups and certificates. Leave this job out if you already scrape it on the members.
+  - job_name: etcd-node
+    file_sd_configs:
+      - files:
+          - etcd/{{ cluster }}/targets.json
+    relabel_configs:
+      - { source_labels: [__address__], regex: '(.*):[0-9]+', replacement: '$1:9100', target_label: __address__ }

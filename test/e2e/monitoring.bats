@@ -42,9 +42,7 @@ start_prometheus() {
   tar -C "$ROOT/test/lab/monitoring" -c "$LAB" | on lb1 sh -c 'mkdir -p /etc/prometheus/etcd && tar -C /etc/prometheus/etcd -x'
   on lb1 sh -ec "cd /etc/prometheus
     sed -i 's/for: [15]m/for: 10s/' etcd/$LAB/alerts.yml
-    { printf 'global: { scrape_interval: 1s, evaluation_interval: 1s }\\n'; cat etcd/$LAB/prometheus.yml
-      printf '  - job_name: node\\n    static_configs: [{ targets: [\"etcd1:9100\", \"etcd2:9100\", \"etcd3:9100\"] }]\\n'
-    } >prometheus.yml
+    { printf 'global: { scrape_interval: 1s, evaluation_interval: 1s }\\n'; cat etcd/$LAB/prometheus.yml; } >prometheus.yml
     promtool check config prometheus.yml
     systemctl restart prometheus"
 }
@@ -68,6 +66,18 @@ start_prometheus() {
 
 all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
 
+@test "F12: missing metrics of node_exporter fire an alert, and a job with its own label cluster clears it" {
+  # Prometheus would use the old samples for five minutes.
+  on lb1 sh -ec "sed -i '/job_name: etcd-node/,\$d' /etc/prometheus/prometheus.yml
+    systemctl stop prometheus && rm -r /var/lib/prometheus/metrics2/* && systemctl start prometheus"
+  eventually 60 calls EtcdNoBackupMetrics
+  on lb1 sh -c 'cat >>/etc/prometheus/prometheus.yml && systemctl reload prometheus' <<END
+  - job_name: node
+    static_configs: [{ targets: ['etcd1:9100', 'etcd2:9100', 'etcd3:9100'], labels: { cluster: other } }]
+END
+  eventually 40 silent
+}
+
 @test "F12: no alert fires on a healthy cluster or during a rolling restart" {
   watched '/^    etcd:$/a\      config: { snapshot-count: 20000 }'
   before=$(pids)
@@ -76,7 +86,7 @@ all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
   sleep 15
   all_seen
   [ "$(asked 'changes(process_start_time_seconds{job="etcd"}[5m]) > 0' | wc -l)" = 3 ]
-  [ -z "$(asked 'count_over_time(ALERTS{alertstate="firing"}[5m])')" ]
+  [ -z "$(asked 'count_over_time(ALERTS{alertstate="firing", alertname!="EtcdNoBackupMetrics"}[5m])')" ]
 }
 
 @test "F12: a stopped member and a lost quorum fire alerts, and the advice of status clears them" {

@@ -12,8 +12,16 @@ const STATS: Panel[] = [
     'percentunit',
     'max(etcd_mvcc_db_total_size_in_bytes{C} / (etcd_server_quota_backend_bytes > 0))',
   ],
-  ['Age of the newest backup', 's', 'time() - max(etcd_backup_last_success_timestamp_seconds{C})'],
-  ['First certificate expires in', 's', 'min(etcd_certificate_not_after_timestamp_seconds{C}) - time()'],
+  [
+    'Age of the newest backup',
+    's',
+    'time() - max(etcd_backup_last_success_timestamp_seconds{etcd_cluster="$cluster"})',
+  ],
+  [
+    'First certificate expires in',
+    's',
+    'min(etcd_certificate_not_after_timestamp_seconds{etcd_cluster="$cluster"}) - time()',
+  ],
 ]
 const GRAPHS: Panel[] = [
   [

@@ -68,7 +68,7 @@ test('each alert names the cluster, and ends with a command that there is', asyn
   for (const { alert, annotations } of rules) {
     assert.match(annotations.summary, /\betcd demo\b/, alert)
     const [, last = ''] =
-      /(zx runbooks\/[\s\S]*) --hosts prod.yaml --cluster demo$/.exec(annotations.description) ?? []
+      /(npx zx runbooks\/[\s\S]*) --hosts prod.yaml --cluster demo$/.exec(annotations.description) ?? []
     const books = last.match(/[\w-]+\.ts/g) ?? []
     assert.ok(books.length, alert)
     for (const book of books) assert.ok(existsSync(`runbooks/${book}`), book)
@@ -80,7 +80,7 @@ test('panels are side by side, and query only the selected cluster', () => {
   for (const { title, gridPos, targets } of dashboard.panels) {
     places.add(`${gridPos.x} ${gridPos.y}`)
     assert.ok(gridPos.x + gridPos.w <= 24, title)
-    assert.match(targets[0]!.expr, /\{cluster="\$cluster"/, title)
+    assert.match(targets[0]!.expr, /\{(etcd_)?cluster="\$cluster"/, title)
     assert.doesNotMatch(targets[0]!.expr, /\{C/, title)
   }
   assert.equal(places.size, dashboard.panels.length)
@@ -104,9 +104,11 @@ for (const member of [1, 2, 3]) {
   WELL[on(SIZE, member)] = '10x60'
   WELL[on('etcd_server_quota_backend_bytes', member)] = '100x60'
 }
-const BACKUP = 'etcd_backup_last_success_timestamp_seconds{cluster="demo", member="etcd1"}'
+const BACKUP =
+  'etcd_backup_last_success_timestamp_seconds{cluster="other", etcd_cluster="demo", member="etcd1"}'
+WELL[BACKUP] = '0x60'
 const CERTIFICATE =
-  'etcd_certificate_not_after_timestamp_seconds{cluster="demo", member="etcd1", certificate="server/tls.crt"}'
+  'etcd_certificate_not_after_timestamp_seconds{cluster="other", etcd_cluster="demo", member="etcd1", certificate="server/tls.crt"}'
 
 /** A scenario, and the alerts that fire after this many minutes. */
 const CASES: [what: string, series: Record<string, string>, minute: number, alerts: string[]][] = [
@@ -144,6 +146,7 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
     6,
     ['EtcdCertificateExpiring'],
   ],
+  ['node_exporter is not scraped', { [BACKUP]: '_x60' }, 6, ['EtcdNoBackupMetrics']],
   ['the last backup was three hours ago', { [BACKUP]: '-10800x60' }, 6, ['EtcdNoBackup']],
   [
     'a backup from the future hides an old backup, and is the only copy',

@@ -130,9 +130,9 @@ test(
     assert.equal(modeOf(join(textfiles, 'etcd.prom')), '644')
     assert.equal(
       readFileSync(join(textfiles, 'etcd.prom'), 'utf8'),
-      `etcd_backup_last_success_timestamp_seconds{cluster="demo",member="etcd1"} 1700000000
-etcd_certificate_not_after_timestamp_seconds{cluster="demo",member="etcd1",certificate="server/tls.crt"} ${ends[0]}
-etcd_certificate_not_after_timestamp_seconds{cluster="demo",member="etcd1",certificate="client-ca.crt"} ${ends[1]}
+      `etcd_backup_last_success_timestamp_seconds{cluster="demo",etcd_cluster="demo",member="etcd1"} 1700000000
+etcd_certificate_not_after_timestamp_seconds{cluster="demo",etcd_cluster="demo",member="etcd1",certificate="server/tls.crt"} ${ends[0]}
+etcd_certificate_not_after_timestamp_seconds{cluster="demo",etcd_cluster="demo",member="etcd1",certificate="client-ca.crt"} ${ends[1]}
 `,
     )
   },
