@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../errors/exit-codes.ts'
 import { Problem, unreachable } from '../errors/problem.ts'
 import type { Connection } from './connection.ts'
+import { LOGIN_REFUSED } from './login-errors.ts'
 
 /**
  * A connection for runs that only read. A query still throws if its session ends, or if the host answers neither the query
@@ -47,7 +48,8 @@ export const reconnectable = async (
       })
     },
     reconnect: async () => {
-      if (!problem) return
+      // fail2ban would ban this machine for repeating a refused login.
+      if (!problem || problem.kind === LOGIN_REFUSED) return
       // A slow login continues in the background.
       login ??= logIn().then(connection => {
         current = connection

@@ -16,6 +16,7 @@ import type { MemberList } from './etcdctl-json.ts'
 import { groupByCluster } from './groups.ts'
 import { copiedEntry, hasNewPeerAddress, hostIn } from './member-list.ts'
 import { idsInLog } from './member-status.ts'
+import { otherPort } from './pending-ports.ts'
 import { type ClusterState, hasManagedSettings, inspect, type Member, quorum } from './state.ts'
 
 // Checks that the cluster on the hosts is the cluster in the inventory.
@@ -45,7 +46,7 @@ const configuredPeerAddress = ({ settings }: Member): string => {
 /** An address of the member in the inventory that its settings or the member list do not have yet. */
 export const newAddress = async (member: Member): Promise<string | undefined> => {
   if (member.unreachable || member.isBootstrapping) return
-  if (member.hasWal && hasNewPeerAddress(member)) return member.peerAddress
+  if (member.hasWal && hasNewPeerAddress(member) && !otherPort(member, 'peer')) return member.peerAddress
   const known = await advertisedAddresses(member)
   return [member.peerAddress, member.address].find(
     one => known.length && !known.includes(normalizeAddress(one)),

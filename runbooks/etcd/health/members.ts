@@ -254,7 +254,8 @@ function* memberHealth(
       'no-leader',
       `${name} has no leader. It serves no writes and no linearizable reads`,
       recovery ?? [
-        'first fix the other findings. If there are none, read its log, and the log of a peer:',
+        'after a network fault, wait two minutes: the members reconnect automatically. Then run status again.',
+        'Otherwise first fix the other findings. If there are none, read its log, and the log of a peer:',
         showLog(host, 'etcd'),
         ifBeyondRepair,
       ],

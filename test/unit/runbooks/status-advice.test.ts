@@ -155,3 +155,10 @@ test('status names all.ts on empty hosts', async () => {
   const found = (await findingsOf(w, w.demo)).filter(({ kind }) => kind === 'member-down')
   assert.match(remarkText(found[0]!), /not set up.*all\.ts/s)
 })
+
+test('after the loss of all data, status does not advise a new backup', async () => {
+  const w = await secured()
+  for (const name of ['etcd1', 'etcd2', 'etcd3']) w.wipe(name)
+  const kinds = (await findingsOf(w, w.demo)).map(({ kind }) => kind)
+  assert.ok(kinds.includes('member-down') && !kinds.includes('no-backup'), kinds.join())
+})

@@ -157,6 +157,11 @@ const lowSpace = (host: Host, volume: Volume) => {
       : [`free some space, or mount a disk for ${path}:`, df]
   if (!exists && free < MIN_FREE[content])
     return refused(message, { because: `${mountPoint} needs at least ${bytes(MIN_FREE[content])}`, next })
+  if (content === 'settings' && free < MIN_FREE.settings)
+    return warning(message, {
+      because: `each change writes to ${mountPoint}`,
+      next: ['free some space:', df],
+    })
   if (inodes !== undefined && inodes < MIN_INODES)
     return (exists ? warning : refused)(`${inodes} inodes free for the ${content}`, {
       because: `${mountPoint} can hold only a few more files`,

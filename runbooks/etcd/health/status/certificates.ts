@@ -76,8 +76,8 @@ export function* expiringCertificates({ host, certificates }: HostCertificates):
     const subject = `The ${name}${isCa(name) ? '' : ' certificate'} on ${host.name}`
     const finding = (level: typeof fail, what: string, next = howToRenew(host, name)) =>
       level('certificate', `${subject} ${what}`, next)
-    // 05-pki renews a short-lived certificate later than this.
-    const canRenew = isDue || isCa(name) || hasProvidedCertificates(host.cluster, kindOf(name))
+    // A short-lived certificate is renewed later than this.
+    const canRenew = isDue || isCa(name)
     if (days === undefined)
       yield finding(fail, 'cannot be read', ['install it again:', runbookCommand('05-pki')])
     else if (isEarly)

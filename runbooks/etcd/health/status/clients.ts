@@ -31,7 +31,7 @@ export function* expiringClients(cluster: ClusterSpec, now: Date): Findings {
     if (!current) continue
     const expiring = versionsInUse(folder)
       .flatMap(path => certificateAt(join(path, `${folder.user}.crt`)) ?? [])
-      .filter(one => daysLeft(one, now) < SOON && (isProvided || isDueForRenewal(one, now)))
+      .filter(one => daysLeft(one, now) < SOON && isDueForRenewal(one, now))
     if (!expiring.length) continue
     const days = Math.min(...expiring.map(one => daysLeft(one, now)))
     const level = days < URGENT ? fail : warn

@@ -74,10 +74,11 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...raised.filter(isFirst),
     ...cluster.machines,
     ...each(members, member => withLastResort(member, cluster, deletedCertificates(member))),
+    // The start of a member could overwrite newer data.
+    ...clusterSetBack(cluster),
     ...memberFindings(cluster).filter(finding => !isRepeated(finding)),
     ...raised.filter(finding => !isFirst(finding)),
     ...membership(cluster),
-    ...clusterSetBack(cluster),
     ...each(state.loadBalancers, unreachableHost),
     ...each(loadBalancers, loadBalancerHealth),
     ...each(loadBalancers, otherServers),

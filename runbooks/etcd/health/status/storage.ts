@@ -197,8 +197,9 @@ export function* clusterSetBack({ state, backupsAhead }: ClusterReading): Findin
 }
 
 /** One recent backup on any member is enough. */
-export function* missingBackup({ state, members, backupPeriod }: ClusterReading): Findings {
-  if (!members.length) return
+export function* missingBackup({ state, members, backupPeriod, recovery }: ClusterReading): Findings {
+  // After a loss of data, the advice for the restore names the backups.
+  if (!members.length || recovery) return
   const [newest] = members
     .flatMap(({ name, backup }) => (backup ? { name, age: backup.ageSeconds } : []))
     .sort((a, b) => a.age - b.age)
@@ -214,8 +215,14 @@ export function* missingBackup({ state, members, backupPeriod }: ClusterReading)
 }
 
 /** Findings about backup.elsewhere. One recent copy from any member is enough. */
-export function* missingCopy({ state, members, backupPeriod, isPkiCopyOutdated }: ClusterReading): Findings {
-  if (!state.backup.elsewhere || !members.length) return
+export function* missingCopy({
+  state,
+  members,
+  backupPeriod,
+  isPkiCopyOutdated,
+  recovery,
+}: ClusterReading): Findings {
+  if (!state.backup.elsewhere || !members.length || recovery) return
   for (const { host, name, copyFailed } of members)
     if (copyFailed) {
       const message = `The last copy to restic failed on ${name}`

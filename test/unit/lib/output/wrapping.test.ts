@@ -121,3 +121,14 @@ test('a list in a message keeps its indent', () => {
 test('a terminal without a size has 80 columns', () => {
   assert.deepEqual(printed(0, recorded('fresh')), printed(80, recorded('fresh')))
 })
+
+test('findings with the same long advice print it once', () => {
+  const findings = ['a', 'b'].map(name => ({
+    level: 'fail',
+    kind: 'x',
+    message: name,
+    next: ['1', '2', '3'],
+  }))
+  const lines = printed(80, [start, { ...status, findings } as Event]).map(line => line.trim())
+  assert.match(lines.join(), /✗ a,✗ b,1,2,3/)
+})

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { failed, unreachable } from '../../../../lib/errors/problem.ts'
+import { LOGIN_REFUSED } from '../../../../lib/ssh/login-errors.ts'
 import { reconnectable } from '../../../../lib/ssh/reconnect.ts'
 import { member } from '../../simulation/cluster-spec.ts'
 import { fakeConnection } from '../../simulation/fake-hosts.ts'
@@ -61,4 +62,10 @@ test('a session that ends for another cause than ssh is replaced, and its host s
   assert.equal(connection.unreachable, undefined)
   await connection.reconnect?.()
   assert.equal((await connection.query(['clock'])).get('clock'), 'answer')
+})
+
+test('a refused login is not repeated', async t => {
+  const logIn = t.mock.fn(async () => fakeConnection(host, unreachable('denied', { kind: LOGIN_REFUSED })))
+  await (await reconnectable(logIn, 1)).reconnect?.()
+  assert.equal(logIn.mock.callCount(), 1)
 })

@@ -111,6 +111,15 @@ test('without a fault, status reports none of these findings', async () => {
   )
 })
 
+test('a new certificate for 30 days from pki.from causes no warning', async () => {
+  const inventory = client(300)
+  const fresh = (await issue({ ...spec(), days: 30 }, ca, new Date(NOW.getTime() - DAY))).certificate
+  writeFileSync(`${inventory.pki!.directory}/access/pg/pg.crt`, fresh)
+  inventory.pki!.from = temporaryFolder()
+  const found = await findingsWith(withText('etcd2', '/etc/etcd/ssl/peer/tls.crt', fresh), inventory)
+  assert.doesNotMatch(found.join(), /(warn|fail) (client-)?certificate/)
+})
+
 test('each row of the table in the docs has a fault', () => {
   const [, table = ''] = textOf('docs/troubleshooting.md').split('## What can stop working')
   assert.deepEqual(

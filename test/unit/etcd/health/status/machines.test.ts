@@ -5,7 +5,18 @@ import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { manifestAt } from '../../backup/fixture.ts'
 import { patroniAnswer } from '../../clients/patroni-keys.ts'
-import { config, DOWN, type Hosts, NO_SSH, NOW, type Overrides, onAllMembers, statusWith } from './fixture.ts'
+import {
+  answerer,
+  config,
+  DOWN,
+  demo,
+  type Hosts,
+  NO_SSH,
+  NOW,
+  type Overrides,
+  onAllMembers,
+  statusWith,
+} from './fixture.ts'
 
 const DAY = 86_400_000
 
@@ -130,4 +141,36 @@ test('CA files count as loaded after the clock was corrected, unless they change
   assert.equal(await needsRestart(now - 86_400), false)
   assert.equal(await needsRestart(now - 60), true)
   assert.equal(await needsRestart(startedWithOldClock + 60), true)
+})
+
+test('a full disk with only the settings is a warning', async () => {
+  const etcd2 = {
+    texts: { '/proc/mounts': '/dev/sda / ext4 rw\n/dev/sdb /var ext4 rw' },
+    outputs: { free_space: 'Avail\n9999999 0 0 /var\n9999999 0 0 /var\n9999999 0 0 /var\n0 0 0 /' },
+  }
+  assert.match(String(await findings({ etcd2 })), /^warn mount: etcd2: 0 B free for the settings.*df -h \//s)
+})
+
+test('a pending peer port is one warning, and not a new address', async () => {
+  const spec = { ...demo, etcd: { ...demo.etcd, peerPort: 2390 } }
+  const kinds = (await statusWith({}, spec)).findings.map(({ kind }) => kind)
+  assert.deepEqual(kinds, ['new-port', 'no-backup'])
+})
+
+test('without a leader, the first advice is to wait', async () => {
+  const [first] = await findings(onAllMembers({ status: { leaderId: '0' }, list: false }))
+  assert.match(first!, /^fail no-leader: [^→]*→ after a network fault, wait two minutes/)
+})
+
+test('a cluster that was set back comes before the start of a member', async () => {
+  const outputs = { '.json': JSON.stringify(manifestAt('08:00', { clusterId: '7', revision: 99 })) }
+  const honest = answerer(demo.members[0]!) as (query: string) => unknown
+  const etcd1 = {
+    outputs: {
+      member_status: `${honest('output member_status')}\nrevision 42`,
+      'get health': '{"header":{"revision":42}}',
+    },
+  }
+  const kinds = (await statusWith({ etcd1, etcd3: { ...DOWN, outputs } })).findings.map(({ kind }) => kind)
+  assert.deepEqual(kinds.slice(0, 2), ['cluster-set-back', 'member-down'])
 })
