@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # One cluster goes through the runbooks for later, while clients write. The tests build on one another.
-# The hosts imitate a hardened RHEL, and sudo needs a password.
-# Thorough files test their kills and refusals. kubernetes.bats has 13, and foreign.bats has 17.
+# It has a firewall and authentication. The hosts imitate a hardened RHEL, and sudo needs a password.
+# Thorough files test their kills and refusals. foreign.bats has 17, and production.bats has all features together.
 
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
@@ -9,6 +9,7 @@ load cluster/checks.bash
 load cluster/cluster.bash
 load cluster/rhel-like.bash
 load clients/writer.bash
+load network/firewall.bash
 
 # The files life-cycle-*.bats include this file, and replace these two functions.
 # create_lab NAME FLAG…
@@ -19,15 +20,26 @@ create_lab() {
 # Runs after each `lab up`, which writes the inventory again and may add a host.
 adapt_lab() { :; }
 
+secure_lab() {
+  adapt_lab
+  cat >>"$INVENTORY" <<END
+    firewall: { tool: nftables, clients: [$(address etcd1 | sed 's/[0-9]*$/1/')] }
+    access: { load: { all: true, httpGateway: true } }
+END
+}
+
 setup_file() {
   export TO=${ETCD_RUNBOOKS_ETCD:-3.5.16}
   FROM=$(minor_before "$TO") || FROM=$TO
   export FROM
   create_lab "e2e-$(basename "$BATS_TEST_FILENAME" .bats)" --etcd "$FROM" --lbs 0
-  adapt_lab
-  runbook all --yes
-  start_writing --rate 10
+  secure_lab
+  runbook all --yes --confirm-cluster "$LAB"
+  runbook 13-client-access --yes
+  start_writing --rate 10 --user load
 }
+
+setup() { MEMBERS=$(sed -n 's/^      \(etcd[0-9]\):.*/\1/p' "$INVENTORY" | xargs); }
 
 teardown_file() {
   stop_writing
@@ -44,12 +56,13 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
 @test "10-upgrade takes every member to the next minor version" {
   [ "$FROM" != "$TO" ] || skip "needs a release in test/lab/mirror that can be upgraded to $TO"
   wanted "$TO"
-  adapt_lab
+  secure_lab
   run -0 runbook 10-upgrade --yes
   [[ $output != *' keeps etcd '* ]]
   [ "$(running)" = "etcd Version: $TO" ]
 }
 
+# bats test_tags=thorough
 @test "11-members --replace replaces a running member" {
   old=$(member_id etcd3)
   run -0 runbook 11-members --replace etcd3 --confirm-cluster "$LAB"
@@ -65,6 +78,7 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
   [ "$(pids)" = "$before" ]
 }
 
+# bats test_tags=thorough
 @test "12-rotate-certificates --ca replaces the peer CA, and no member trusts the old CA" {
   verify() { on "$1" openssl verify -CAfile /etc/etcd/ssl/peer-ca.crt; }
   old=$(on etcd1 cat /etc/etcd/ssl/peer/tls.crt)
@@ -96,11 +110,25 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
       clientCa: { certificate: $cas/client-ca.crt, key: $cas/client-ca.key }
       peerCa: { certificate: $cas/peer-ca.crt, key: $cas/peer-ca.key }
 END
+  # The firewall of the old members does not know the new machine.
+  each nft delete table inet etcd_runbooks
   INVENTORY=$new run -0 runbook 16-move --from "$old" --yes
   [ "$(voters)" = 'etcd1 etcd2 etcd3 etcd4' ]
   INVENTORY=$new run -0 runbook 16-move --from "$old" --back --confirm-cluster "$LAB-new"
   [ "$(voters)" = 'etcd1 etcd2 etcd3' ]
   rm "$new"
+  each systemctl reload etcd-firewall
+}
+
+@test "F2: a new machine replaces a dead member, and its firewall blocks other hosts" {
+  lab up --name "$LAB" --members 5
+  sed -i '/^      etcd[34]:/d' "$INVENTORY"
+  secure_lab
+  fault kill etcd3
+  run -0 runbook 11-members --yes --confirm-cluster "$LAB"
+  [ "$(voters)" = 'etcd1 etcd2 etcd5' ]
+  opens etcd1 etcd5 2379
+  blocked etcd4 etcd5 2379
 }
 
 @test "18-reboot reboots a member, which serves again" {
@@ -137,7 +165,7 @@ END
 
 @test "09-restore --from-survivor keeps a key that no backup has, after two members have lost their data" {
   ctl etcd1 put /newest yes
-  for member in etcd2 etcd3; do on "$member" sh -c "systemctl stop etcd && rm -r /var/lib/etcd/$member.etcd"; done
+  for member in etcd2 etcd5; do on "$member" sh -c "systemctl stop etcd && rm -r /var/lib/etcd/$member.etcd"; done
   run -0 runbook 09-restore --from-survivor --confirm-cluster "$LAB"
   for member in $MEMBERS; do [ "$(ctl "$member" get /newest --print-value-only)" = yes ]; done
 }

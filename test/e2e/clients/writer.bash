@@ -3,7 +3,7 @@
 #   teardown_file() { stop_writing; lab_down; }
 #   @test "…"       { start_writing; runbook 06-tls --yes; nothing_lost; }
 
-# start_writing [--through ADDRESS] [--watch] [--rate N]: uses all members and load balancers by default. With watchers, each
+# start_writing [--through ADDRESS] [--watch] [--rate N] [--user NAME]: uses all members and load balancers by default. With watchers, each
 # member takes seven seconds longer to stop
 start_writing() {
   WRITER=$BATS_FILE_TMPDIR/writer

@@ -8,7 +8,7 @@ import { startLoad } from './load.ts'
 import { mustHold } from './verdict.ts'
 
 // The load for tests that are not written in TypeScript.
-// `command.ts write --hosts FILE --to DIR [--through ADDRESS] [--watch] [--rate N]`: clients at work until SIGTERM. DIR/acknowledged
+// `command.ts write --hosts FILE --to DIR [--through ADDRESS] [--watch] [--rate N] [--user NAME]`: clients at work until SIGTERM. DIR/acknowledged
 // is how many writes were acknowledged so far, DIR/verdict in the end what came of it; exit 1 when it must not be so.
 // With `--watch` some of them watch, and each etcd that stops waits seven seconds for them to leave.
 // `command.ts identity --hosts FILE --to DIR [--user NAME]`: a client certificate of the cluster's own CA, for curl.
@@ -33,6 +33,7 @@ const write = async (): Promise<void> => {
     { inventory: hosts },
     {
       watch: options['watch'],
+      user: options['user'],
       ...(rate && { rate }),
       ...(cluster && { cluster }),
       ...(only && { only: [only] }),

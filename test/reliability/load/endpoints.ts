@@ -1,12 +1,13 @@
-import { statSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
+import { clientFolders } from '../../../runbooks/etcd/clients/access.ts'
 import { type ClusterSpec, selectClusters } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { type Scheme, url } from '../../../runbooks/etcd/inventory/formats.ts'
 import { load } from '../../../runbooks/etcd/inventory/load.ts'
 import { caPaths, loadCa, trustBundle } from '../../../runbooks/etcd/pki/ca.ts'
 import { issue } from '../../../runbooks/etcd/pki/issue.ts'
 import { revealKey } from '../../../runbooks/etcd/pki/keys.ts'
-import { clientSpec } from '../../../runbooks/etcd/pki/profiles.ts'
-import { type Call, type CallOptions, gateway, type Identity, NotDone } from './gateway.ts'
+import { clientSpec, gatewayClientSpec } from '../../../runbooks/etcd/pki/profiles.ts'
+import { type Call, type CallOptions, gateway, type Identity, loggedIn, NotDone } from './gateway.ts'
 
 /**
  * A client certificate of the cluster's own CA; undefined while there is none. No user's name is in it by default: the
@@ -15,10 +16,11 @@ import { type Call, type CallOptions, gateway, type Identity, NotDone } from './
 export const identityFor = async (
   cluster: ClusterSpec,
   user = 'load test',
+  specOf = clientSpec,
 ): Promise<Identity | undefined> => {
   try {
     const authority = loadCa(caPaths(cluster, 'client'), new Date())
-    const { certificate, key } = await issue(clientSpec(cluster, user), authority, new Date())
+    const { certificate, key } = await issue(specOf(cluster, user), authority, new Date())
     return { ca: trustBundle(authority.files), certificate, key: revealKey(key).toString() }
   } catch {
     return undefined
@@ -48,6 +50,8 @@ export type Where = {
   cluster?: string
   /** Instead of a certificate of the cluster's own CA. */
   identity?: Identity
+  /** A client of the inventory with `httpGateway`. The load logs in with the password in its folder. */
+  user?: string
   /** Only through these addresses, such as a virtual one, instead of every member and load balancer. */
   only?: string[]
 }
@@ -73,13 +77,18 @@ export const endpointsOf = async (where: Where): Promise<Endpoints> => {
     const { certificate, key } = caPaths(cluster, 'client')
     files = [where.inventory, certificate, key]
     const now = files.map(changedAt).join()
-    const identity = where.identity ?? (await identityFor(cluster))
+    const folder = clientFolders(cluster).find(({ user }) => user === where.user)
+    const identity = where.identity ?? (await identityFor(cluster, where.user, folder && gatewayClientSpec))
     const { members, balancers } = placesOf(cluster)
     around.members = members
     around.places = where.only
       ? where.only.map(host => ({ name: host, host, port: cluster.haproxy.port }))
       : [...members, ...balancers]
-    around.secure = identity && gateway(identity)
+    const call = identity && gateway(identity)
+    around.secure =
+      call && folder
+        ? loggedIn(call, folder.user, readFileSync(`${folder.path}/password`, 'utf8').trim())
+        : call
     known = now
   }
   const look = async () => {

@@ -21,6 +21,8 @@ export type CallOptions = {
   /** Called with each line of the answer as it comes. */
   onLine?: (line: unknown) => void
   signal?: AbortSignal
+  /** From a login. */
+  token?: string
 }
 
 /** One call of etcd's JSON gateway; resolves with the last line of the answer. @throws NotDone or Error */
@@ -55,9 +57,31 @@ export const gateway = (identity?: Identity): Call => {
     const call = (tls ? httpsRequest : httpRequest)(`${endpoint}${path}`, {
       method: 'POST',
       agent: tls ? secure : plain,
+      ...(options.token && { headers: { Authorization: options.token } }),
       ...(options.signal && { signal: options.signal }),
     })
     return answer(call, tls, body, options)
+  }
+}
+
+/** The same calls as a user. A restarted member rejects a token, so each endpoint has its own login. */
+export const loggedIn = (call: Call, name: string, password: string): Call => {
+  const tokens = new Map<string, Promise<string>>()
+  const logIn = (endpoint: string) =>
+    call(endpoint, '/v3/auth/authenticate', { name, password }, { timeout: CONNECT }).then(
+      answer => (answer as { token: string }).token,
+      error => Promise.reject(new NotDone(`no login: ${error.message}`)),
+    )
+  return async (endpoint, path, body, options) => {
+    const token = tokens.get(endpoint) ?? logIn(endpoint)
+    tokens.set(endpoint, token)
+    try {
+      return await call(endpoint, path, body, { ...options, token: await token })
+    } catch (error) {
+      if (/no login|auth token/.test((error as Error).message) && tokens.get(endpoint) === token)
+        tokens.delete(endpoint)
+      throw error
+    }
   }
 }
 

@@ -7,9 +7,11 @@ type Killable = { killAfter: (commands: number) => void }
 export const sampleOf = <Row>(rows: readonly Row[], every: number, shift = 0): Row[] =>
   rows.filter((_, at) => process.env['KILL_AT'] === 'all' || at % every === shift % every)
 
-/** A sample of `count` kill points. It starts half a step in, because a kill before the first command shows little. */
-export const moments = (count: number, every: number): number[] =>
-  sampleOf([...Array(count).keys()], every, Math.floor(Math.min(every, count) / 2))
+/** A sample of `count` kill points, three at most. It starts half a step in, because a kill before the first command shows little. */
+export const moments = (count: number, every: number): number[] => {
+  const step = Math.max(every, Math.ceil(count / 3))
+  return sampleOf([...Array(count).keys()], step, Math.floor(Math.min(step, count) / 2))
+}
 
 // The reliability suite adds up these lines.
 let kills = 0

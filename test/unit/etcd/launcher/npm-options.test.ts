@@ -28,13 +28,14 @@ for (const option of sampleOf(['--dry-run', '-n', '--check', '--limit=etcd1', '-
 test('npm can have its own options, and passes the options after --', () =>
   assert.match(npmRun('--silent -- --limit etcd1').stderr, /hosts.yaml does not exist/))
 
-for (const [line, expected] of [
+const LINES = [
   ['npx --dry-run zx runbooks/04-cluster.ts', /npm has taken --dry-run/],
   ['npx --json zx runbooks/04-cluster.ts', /npm has taken --json/],
   ['npm exec zx runbooks/12-rotate-certificates.ts --ca client', /npm has taken --ca/],
   ['npm exec zx runbooks/04-cluster.ts -n', /npm has taken -n/],
   ['npx zx runbooks/04-cluster.ts --sudo-password-fd 3', /npx does not pass file descriptor 3/],
   ['npx --yes zx runbooks/04-cluster.ts --sudo-password-fd 0', /hosts.yaml does not exist/],
-] as const)
+] as const
+for (const [line, expected] of sampleOf(LINES, 4))
   test(`${line}: ${expected.source}`, () =>
     assert.match(spawnSync(line, { cwd, encoding: 'utf8', shell: true }).stderr, expected))

@@ -24,7 +24,7 @@ const assertCorrected = (zx: string[], before: string, script: string, after = '
 const OPTIONS = ['--dry-run --verbose', '--hosts=a.yaml --limit=etcd1', '--hosts a.yaml', '--quiet']
 
 for (const [name, zx] of Object.entries({ 'bin/zx': OWN, 'a plain zx': PLAIN })) {
-  for (const before of sampleOf(OPTIONS, zx === PLAIN ? 4 : 1))
+  for (const before of sampleOf(OPTIONS, 4))
     test(`${name} refuses ${before} before the script, and prints the corrected command`, () =>
       assertCorrected(zx, before, 'runbooks/04-cluster.ts', ' --yes'))
 
@@ -44,7 +44,7 @@ for (const [name, zx] of Object.entries({ 'bin/zx': OWN, 'a plain zx': PLAIN }))
 }
 
 // A plain zx never starts the script with these options.
-for (const before of ['--dry-run', '-n', '-v', '-l etcd1 -i hosts.yaml', '-e a=1', '--help'])
+for (const before of sampleOf(['--dry-run', '-n', '-v', '-l etcd1 -i hosts.yaml', '-e a=1', '--help'], 3))
   test(`bin/zx refuses ${before} before the script, although zx would not start that script`, () =>
     assertCorrected(OWN, before, 'runbooks/all.ts'))
 
@@ -52,12 +52,12 @@ test('bin/zx refuses options before a script that is not a runbook', () =>
   assertCorrected(OWN, '--verbose', 'test/lab/lab.ts', ' --help'))
 
 test('the refusal is an event if --json is before the script', () => {
-  for (const zx of [OWN, PLAIN])
+  for (const zx of sampleOf([OWN, PLAIN], 2))
     assert.match(start(zx, '--json --quiet runbooks/status.ts').stdout, /^\{.*"event":"error".*"exit":2/)
 })
 
 test('options without a script are exit 2', () => {
-  for (const line of ['--dry-run', '--dry-run all', '--version 3.6']) {
+  for (const line of sampleOf(['--dry-run', '--dry-run all', '--version 3.6'], 3)) {
     const { status, stderr } = start(OWN, line)
     assert.equal(status, 2)
     assert.ok(stderr.startsWith(`There is no script in ${line} `), stderr)

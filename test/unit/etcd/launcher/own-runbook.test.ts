@@ -5,6 +5,7 @@ import { type TestContext, test } from 'node:test'
 import { region, shareScreen } from '../../../../lib/output/screen.ts'
 import { ROOT } from '../../../lab/paths.ts'
 import { localSsh } from '../../lib/ssh/local-ssh.ts'
+import { sampleOf } from '../../simulation/kill.ts'
 import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
@@ -52,7 +53,7 @@ test('a dry run only lists each form of $ in the work of a step', needs('root'),
 test('a dry run lists a local command without its arguments and variables', needs('root'), t => {
   const body = `const token = ['hunter', 2].join('')
     await change('Call', [host], () => Promise.all([$\`curl -u deploy:\${token}\`, $\`T=\${\`a \${token}\`} env\`]))`
-  for (const words of ['--dry-run --verbose', '--dry-run --json']) {
+  for (const words of sampleOf(['--dry-run --verbose', '--dry-run --json'], 2)) {
     const { all } = run(t, body, words)
     assert.match(all, /curl …/)
     assert.doesNotMatch(all, /hunter/)
@@ -71,7 +72,7 @@ test('a table takes numbers, and a log gets no frames of a spinner', needs('root
   assert.doesNotMatch(all, /\r/)
 })
 
-for (const [body, exit, expected] of [
+const MISTAKES = [
   ["await change('Ask', [host], () => question('Name?'))", 2, /“Name\?” needs an answer/],
   ["await change('Read', [host], async () => host.no.such)", 1, /reading 'such'.*at own\.ts:3:/s],
   ['await $`exit 7`', 1, /exit code 7.*at own\.ts:3:/s],
@@ -81,7 +82,8 @@ for (const [body, exit, expected] of [
   ["await host.$({ cwd: '/tmp' })`true`", 1, /Start the script with cd/],
   ["await rolling('Set', [host], () => [], 'etcd')", 1, /such as etcdService\(run\).*at own\.ts:3:/s],
   ['const = 1', 1, /own\.ts:3/],
-] as const)
+] as const
+for (const [body, exit, expected] of sampleOf(MISTAKES, 5, 1))
   test(`a mistake is explained: ${body}`, needs('root'), t => {
     const { status, all } = run(t, body)
     assert.match(all, expected)
