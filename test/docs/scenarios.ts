@@ -138,6 +138,10 @@ export const ROWS: Row[] = [
     ],
     4: ['Deleted or overwritten keys come back from etcd’s own history, also without a backup', '09-restore'],
     5: ['The operator learns which key prefixes fill the database', '14-maintenance'],
+    6: [
+      'One [example](../../docs/production.md) has everything for production, and goes through its whole life',
+      'docs, all',
+    ],
   }),
 ]
 

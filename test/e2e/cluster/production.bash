@@ -1,0 +1,144 @@
+# An operator with examples/production.yaml. Load after lab.bash, cluster.bash and folder-writers.bash.
+# A machine is the last byte of its address: 11 to 22 can be members, 101 to 105 load balancers, and 106 is the store.
+
+STORE=106
+
+# at MACHINE COMMAND…: runs as root
+at() {
+  local machine=$1
+  shift
+  ssh -F /dev/null -i "$LAB_KEYS/id_ed25519" -o UserKnownHostsFile="$LAB_KEYS/known_hosts" "root@$NET.$machine" "${*@Q}"
+}
+
+# machine_of NAME: of a host in the inventory
+machine_of() { address "$1" | cut -d. -f4; }
+# listed KIND: the machines of the inventory's hosts whose name starts like this
+listed() { awk -v kind="^$1[0-9]+:" '$1 ~ kind { sub(/.*\./, ""); print }' "$INVENTORY"; }
+first_member() { listed etcd | head -n 1; }
+admin() { at "$(first_member)" /opt/etcd/bin/etcdctls "$@"; }
+
+# destroy MACHINE…: the moved member keeps the name of its first machine in the lab
+destroy() {
+  local machine
+  for machine; do
+    case $machine in 52) fault kill etcd2 ;; 1??) fault kill "lb$((machine - 100))" ;; *) fault kill "etcd$((machine - 10))" ;; esac
+  done
+}
+
+# edit SCRIPT: changes the inventory with sed. The stranger learns the new addresses before the run
+edit() {
+  sed -i "$1" "$INVENTORY"
+  {
+    for machine in $(listed etcd); do printf "$NET.$machine/%s\n" 2379 2380 2381; done
+    for machine in $(listed lb) 200; do echo "$NET.$machine/2379"; done
+  } | at $STORE sh -c 'cat >/root/new && mv /root/new /root/ports'
+}
+# give NAME MACHINE
+give() { edit "s/^\(      $1: \).*/\1$NET.$2/"; }
+
+# The store is in no list of the firewall. It tries each port of the cluster every second.
+start_stranger() {
+  # shellcheck disable=SC2016 # expands over there
+  at $STORE systemd-run --quiet timeout 3h bash -c 'while :; do
+    timeout 1 bash -c "for port in $$(xargs </root/ports); do (: </dev/tcp/\$$port && echo \$$port >>/root/reached) & done; sleep 1"
+  done 2>/dev/null'
+}
+
+# The lab has other addresses, ssh keys and releases, and no room for a database of some GB.
+adapt_example() {
+  edit "s,10.0.1.0/24,$NET.1,; s/10.0.0.20/$NET.200/; s/10.0.0.2\([12]\)/$NET.10\1/; s/10.0.0.31/$NET.$STORE/; s/10\.0\.0\./$NET./
+    /^    ssh:/a\\      identityFile: $LAB_KEYS/id_ed25519\\n      knownHostsFile: $LAB_KEYS/known_hosts
+    /^    etcd:/a\\      sha256: {}\\n      config: { quota-backend-bytes: 50000000 }
+    /^    etcd:/i\\    install: { from: mirror, url: 'http://$NET.1:8000/etcd' }
+    s/tool: nftables/tool: $(firewall_tool)/"
+  use_lab_release
+}
+use_lab_release() {
+  local lab_inventory=$ROOT/test/lab/$LAB.hosts.yaml
+  edit "s/^      version: .*/$(grep '^      version:' "$lab_inventory")/; s/^      sha256: .*/$(grep '^      sha256:' "$lab_inventory")/"
+}
+
+# answered NAME [FLAG…]: runs a runbook, and agrees to its questions
+answered() {
+  case $1 in
+    status) runbook "$@" ;;
+    all | 00-* | 09-* | 11-* | 15-* | 19-*) runbook "$@" --yes --confirm-cluster main ;;
+    *) runbook "$@" --yes ;;
+  esac
+}
+
+# page_step NUMBER: runs the commands of this step of docs/production.md
+page_step() {
+  # shellcheck disable=SC2317,SC2329 # the page calls it
+  npx() { answered "$(basename "$2" .ts)" "${@:3}"; }
+  local commands
+  commands=$(awk -v step="$1" '/^\*\*[0-9]\. / { inside = $1 == "**" step "." } /^```$/ { code = 0 } inside && code; /^```sh/ { code = 1 }' \
+    "$ROOT/docs/production.md")
+  [ "$commands" ]
+  eval "${commands//10.0.0.31/$NET.$STORE}"
+}
+
+# The runbook commands in the standard input, as a name and flags.
+runbooks_in() { sed -nE 's,^ *(next|Next:)? *[^ ]*zx [^ ]*runbooks/([a-z0-9-]+)\.ts,\2,p' | sed -E 's/ --hosts [^ ]+//'; }
+
+# operate NAME [FLAG…]: a dry run, the real run, and then the commands that it prints. $output has all real runs
+operate() {
+  run answered "$@" --dry-run
+  [[ $status == 0 || $status == 10 ]] || return
+  SEEN=
+  run_and_follow "$@"
+  output=$SEEN
+}
+
+run_and_follow() {
+  local printed next
+  printed=$(answered "$@" 2>&1 </dev/null) || { echo "$printed" && return 1; }
+  echo "$printed"
+  SEEN+=$printed$'\n'
+  # status comes in `holds`, with time for the load balancers.
+  next=$(sed -n '/^Next:/,$p' <<<"$printed" | runbooks_in | grep -v '^status' || :)
+  if [[ $printed == *'Hand out '*' again'* ]]; then
+    restart_clients pki/main/access
+    output=$printed follow touch
+    next+=$'\n'$(grep -A 1 '^ *touch ' <<<"$printed" | runbooks_in | sort -u)
+  fi
+  while read -ra words; do [ -z "${words-}" ] || run_and_follow "${words[@]}" || return; done <<<"$next"
+}
+
+# advised NAME: runs the first command of status that names this runbook
+advised() {
+  run runbook status
+  local words
+  read -ra words < <(runbooks_in <<<"$output" | grep "^$1")
+  operate "${words[@]}"
+}
+
+# Prints the acknowledged keys that the cluster lacks.
+lost_keys() {
+  local acknowledged found
+  acknowledged=$(sort "$CLIENTS/acknowledged")
+  found=$(admin get --prefix --keys-only /) || return
+  comm -23 - <(sort <<<"$found") <<<"$acknowledged"
+}
+
+# accept_loss_since TIME: forgets the lost writes from this time on
+accept_loss_since() {
+  stop_clients
+  lost_keys | awk -F/ -v since="$1" '$3 >= since' >"$CLIENTS/accepted"
+  echo "# $BATS_TEST_DESCRIPTION: $(wc -l <"$CLIENTS/accepted") later writes lost, as the run announced" >&3
+  grep -vxFf "$CLIENTS/accepted" "$CLIENTS/acknowledged" >"$CLIENTS/kept"
+  mv "$CLIENTS/kept" "$CLIENTS/acknowledged"
+  restart_clients
+}
+
+# What must hold after each step.
+holds() {
+  eventually 30 both_wrote_since "$(now)"
+  run -0 runbook status
+  [[ $output == *'Healthy: '* ]]
+  run -0 runbook all --dry-run
+  run -0 lost_keys
+  [ -z "$output" ]
+  run -0 at $STORE sh -c 'touch /root/reached && sort -u /root/reached'
+  [ -z "$output" ]
+}
