@@ -1,22 +1,6 @@
 // Installs etcd on each member. Nothing starts or restarts: each version has its own directory, and the unit names it.
 //
-// The inventory, hosts.yaml, lists the machines. The examples in these scripts are for its cluster demo, with the
-// members etcd1 to etcd3 at 10.0.0.11 to 10.0.0.13. templates/README.md explains the syntax of the templates.
-//
-// Run the scripts in the order of their numbers. etcd needs certificates before its first start, so 04 runs 05 itself.
-// By hand, do 05 and 06 before 04.
-// Files are 0644 root:root, unless a header has another mode. Keep a template's line “Managed by etcd-runbooks” only if
-// the scripts may replace that file later.
-//
-// Each script has a definition, and then a body with the steps. In all scripts:
-//   ...guards            how the safety checks before every run apply to this script: see docs/guards.md
-//   paths.*              a path that other code also needs, from etcd/inventory/paths.ts
-//   tasks/01-install     the checks and rare branches of this script. A function named check… changes nothing
-//   ensure(title, …)     a step that gives hosts their resources, such as file(…). It writes only what differs
-//   rolling(title, …)    the same, on one host at a time, with a restart and a rollback
-//   options.own          the options that the definition declares. The rest of `options` is common to all scripts
-//   change(title, …)     a step. Inside it, host.change`…` runs commands, and host.change({ timeout })`…` sets options
-//   until_ok, put_file   shell functions from the *.sh files. They are sent with each command that calls them
+// New to these scripts? README.md in this directory explains their terms.
 //
 // By hand, for version 3.6.17:
 //   1. Download https://github.com/etcd-io/etcd/releases/download/v3.6.17/etcd-v3.6.17-linux-amd64.tar.gz.
@@ -71,7 +55,7 @@ export default runbook(
   },
 )
 
-/** install.directory is /opt/etcd, unless the inventory names another directory. */
+/** /opt/etcd, unless the inventory has `install: { directory: /srv/etcd }`. */
 export function releaseFiles({ cluster }: Host) {
   return [managedDirectory(cluster.install.directory), unpackedRelease]
 }

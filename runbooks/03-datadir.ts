@@ -69,7 +69,7 @@ export function parentDirectory(path: string) {
   return directoryUnlessShared(path, { owner: 'root', group: 'etcd', mode: '0710' })
 }
 
-/** /var/lib/etcd/etcd1.etcd, below its parent. With etcd.walBase, the write-ahead log gets the same on another disk. */
+/** /var/lib/etcd/etcd1.etcd, below its parent. With `etcd: { walBase: /mnt/wal }`, the write-ahead log gets the same. */
 export function dataDirectories(host: Host, parents = dataParents(host)) {
   return [
     ...parents.map(parentDirectory),

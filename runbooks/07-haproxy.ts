@@ -4,7 +4,8 @@
 // By hand, on each load balancer:
 //   1. Install the package haproxy. Write its files, and check them with `haproxy -c -f /etc/haproxy/haproxy.cfg`.
 //      Then run `systemctl daemon-reload`, `systemctl enable haproxy` and `systemctl restart haproxy`.
-//   2. Only with several load balancers: let keepalived keep a virtual IP on a healthy one (virtualAddress).
+//   2. Only with several load balancers: let keepalived keep a virtual IP on a healthy one.
+//      In the inventory, that is `virtualAddress: 10.0.0.20`.
 //   3. On a member, read through the load balancer: `etcdctls --endpoints https://10.0.0.21:2379 member list`.
 //
 // The result:

@@ -91,7 +91,8 @@ async function scheduleBackups(run: Run<'now'>) {
     await takeBackup(run, members)
   }
 
-  // 3. With backup.elsewhere, copy the backups and pki/ to restic. A broken repository cannot prevent step 2.
+  // 3. Copy the backups and pki/ to restic. A broken repository cannot prevent step 2. This step needs
+  //    `backup: { elsewhere: { repository: s3:s3.example.com/etcd, passwordFile: secrets/restic } }`.
   await updateResticCopies(run, members)
   run.atEnd(backUpPki)
 }
@@ -114,12 +115,13 @@ async function backupProgram(member: Host) {
     managedDirectory(cluster.install.directory),
     directory(dirname(program)),
     ...(await removalOfOldMetrics(member)),
-    // Only root may read the program, because backup.copy can hold a password. A diff shows all other lines.
+    // The program has the command of `backup: { copy: 'rclone copy "$SNAPSHOT" offsite:etcd/' }`, which can hold a
+    // password. So only root may read the program, and a diff shows only the other lines.
     file(program, cluster.backup.copy ? new Secret(text) : text, { mode: '0700', hideDiff: false }),
   ]
 }
 
-/** The service and the timer, in /etc/systemd/system. backup.schedule is hourly by default. */
+/** The service and the timer, in /etc/systemd/system. Hourly, or with `backup: { schedule: '*:0/15' }` more often. */
 function backupTimer(member: Host) {
   const { cluster } = member
   // The sandbox in the service depends on what the host's kernel allows.
