@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { failed, runbookCommand, usage } from '../../../lib/errors/problem.ts'
@@ -27,7 +26,7 @@ import { clientPair, type Pair } from '../pki/provided.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { type ClientFolder, clientFolders, previousFolders, usesGateway } from './access.ts'
 import { configurationFiles } from './configuration.ts'
-import { passwordOf } from './passwords.ts'
+import { newPassword, passwordOf } from './passwords.ts'
 
 /** A client's certificate and key in `pki.from`. Undefined if the runbooks issue client certificates. */
 const providedClientPair = (cluster: ClusterSpec, { user, access }: ClientFolder): Pair | undefined => {
@@ -85,7 +84,7 @@ export const prepareClients = async (
 /** All files except the certificate and its key, by name. A missing password is generated. */
 const textsOf = (cluster: ClusterSpec, folder: ClientFolder): Record<string, string> => {
   const password = usesGateway(folder.access)
-    ? String(passwordOf(folder)?.reveal() ?? randomBytes(24).toString('hex'))
+    ? String((passwordOf(folder) ?? newPassword()).reveal())
     : undefined
   return {
     [basename(folder.ca)]: wantedCas(cluster, 'client'),

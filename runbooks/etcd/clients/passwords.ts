@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed, refused } from '../../../lib/errors/problem.ts'
@@ -9,6 +10,9 @@ import { Secret } from '../../../lib/util/secret.ts'
 import { type ClientFolder, previousFolders, roleOf, usesGateway } from './access.ts'
 
 // Clients of the HTTP gateway log in with a password. The file `password` in their folder is its only source.
+
+/** 192 random bits, as 48 hex digits. */
+export const newPassword = (): Secret => new Secret(randomBytes(24).toString('hex'))
 
 /** Undefined if the client has no password yet. @throws Problem exit 5 if the password has whitespace */
 export const passwordOf = (folder: ClientFolder): Secret | undefined => {

@@ -5,6 +5,10 @@ import { whereToGetChecksum } from './checksums.ts'
 /** The newest patch release of 3.6 with a confirmed checksum: see docs/inventory.md. */
 export const DEFAULT_VERSION = '3.6.17'
 
+/** The two official download sites. Each has v<version>/etcd-v<version>-linux-<arch>.tar.gz. */
+export const RELEASES_URL = 'https://github.com/etcd-io/etcd/releases/download'
+export const FALLBACK_URL = 'https://storage.googleapis.com/etcd'
+
 type MinorVersion = {
   /** The newest known patch release. */
   newest: string

@@ -1,6 +1,6 @@
 import { isFlag } from '../etcd-keys.ts'
 import { directory, domain, localPath, persistentDirectory, port, seconds, urlRule } from '../formats.ts'
-import { DEFAULT_VERSION } from '../releases.ts'
+import { DEFAULT_VERSION, FALLBACK_URL, RELEASES_URL } from '../releases.ts'
 import { anyMap, choice, list, section, shorthand, text, type Validator } from '../value-types.ts'
 
 const url = text('a URL such as https://mirror.example.com/etcd', urlRule)
@@ -139,14 +139,12 @@ export const install = section({
     default: 'release',
   },
   url: {
-    about:
-      'Base URL of v<version>/etcd-v<version>-linux-<arch>.tar.gz. Required for mirror. Default: https://github.com/etcd-io/etcd/releases/download. A change has no effect on a running cluster.',
+    about: `Base URL of v<version>/etcd-v<version>-linux-<arch>.tar.gz. Required for mirror. Default: ${RELEASES_URL}. A change has no effect on a running cluster.`,
     type: url,
     example: 'https://mirror.example.com/etcd',
   },
   fallbackUrl: {
-    about:
-      'Base URL to try if `url` fails. Default for release: https://storage.googleapis.com/etcd. A change has no effect on a running cluster.',
+    about: `Base URL to try if \`url\` fails. Default for release: ${FALLBACK_URL}. A change has no effect on a running cluster.`,
     type: url,
     example: 'https://mirror2.example.com/etcd',
   },
