@@ -108,7 +108,7 @@ export const OPERATIONS: Operation[] = [
   { id: 'keys', title: '`09-restore --keys`: a deleted key of another client', run: restoreKeys },
   {
     id: 'restore',
-    title: '`09-restore`: the latest backup, then a restart of Patroni',
+    title: '`09-restore`: the latest backup',
     mayDisturb: PROGRAMS,
     run: restore,
   },
