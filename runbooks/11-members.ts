@@ -63,6 +63,7 @@ import {
   connectToLeaving,
   isRemoved,
   leavingHosts,
+  liveVoters,
   nameOrId,
   noQuorumAfterRemoval,
   votes,
@@ -183,8 +184,8 @@ export default runbook(
     // A member that does not vote blocks every join, so it leaves first. A member that votes helps quorum, so it leaves last.
     state = await inspect(cluster)
     const entries = unlistedMembers(state).filter(({ id }) => confirmed.includes(id))
-    const notVoting = entries.filter(entry => !votes(state, entry))
-    const voting = entries.filter(entry => votes(state, entry))
+    const voting = await liveVoters(state, entries)
+    const notVoting = entries.filter(entry => !voting.includes(entry))
     await removeMembers(run, notVoting, leaving, withClients)
     await startVoters(run)
     await updatePeerUrls(run)

@@ -50,6 +50,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     used: 20480,
     /** Members whose etcd exits on restored data. */
     refusing: [] as string[],
+    /** A dead member whose link stays in the metrics. */
+    staleLink: undefined as HostSpec | undefined,
     /** The last error in the journal of every member. */
     journal: '',
     loggedClusterId: '',
@@ -188,6 +190,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       ...(hasLeader && peers[0] === host ? [memberList(host)] : []),
       `id ${idOf(host.name)}`,
       ...peers.filter(peer => peer !== host).map(({ name }) => `link ${idOf(name)}`),
+      ...(play.staleLink ? [`link ${idOf(play.staleLink.name)}`] : []),
       `version ${demo.etcd.version}`,
       `hasLeader ${hasLeader ? 1 : 0}`,
       `size ${play.used}`,
@@ -262,6 +265,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       if (script.startsWith('etcdctl member list')) return memberList(host)
       if (script.startsWith('query_endpoint')) return answer(host)
       if (script.startsWith('member_status')) return metrics(host)
+      const deadPort = `${play.staleLink?.peerAddress}/2380`
+      if (script === `probe_ports ${deadPort}`) return `${deadPort} filtered`
       return more.output?.(m, script, host)
     },
   })

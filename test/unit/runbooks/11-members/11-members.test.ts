@@ -170,12 +170,18 @@ test('a dry run shows every step, and quitting at a step of a join stops the run
   }
 })
 
-for (const kind of ['learner', 'voter that never started', 'voter that is down'])
+for (const kind of [
+  'learner',
+  'voter that never started',
+  'voter that is down',
+  'voter that is down but linked',
+])
   test(`an unlisted ${kind} leaves before another member is replaced`, async () => {
     const w = restorable(5)
     w.wipe('etcd5')
     if (kind === 'learner') w.learners.add('etcd5')
-    if (kind !== 'voter that is down') w.named.delete('old etcd5')
+    if (!kind.includes('is down')) w.named.delete('old etcd5')
+    if (kind.endsWith('linked')) w.staleLink = w.cluster.members[4]
     lose(w, 1)
     await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 4) })
     assert.deepEqual([...w.listed.get('old')!].sort(), ['etcd1', 'etcd2', 'etcd3', 'etcd4'])

@@ -113,6 +113,7 @@ const HARMLESS: [read: RegExp, reason: string][] = [
   [/replacement: etcd2: (probe_commit|damaged_binaries)/, 'Only the other members must be healthy.'],
   [/replacement.*readlink/, 'The rename waits until no process has the database open.'],
   [/removal.*ip -o route/, 'It only adds names to a peer certificate.'],
+  [/removal.*probe_ports/, 'The member still counts as a voter, so it leaves last.'],
   [/untruncated_log_size/, 'It only refines the estimate of the space for a join.'],
   [/(removal|replacement).*(revoked\.crl|tls\.crt)/, 'It serves the revocation, not the stop.'],
   [/chosen.*(probe_commit|query_endpoint|health_pages|last_etcd_errors)/, 'It serves only the diagnosis.'],
