@@ -156,9 +156,13 @@ test('status names all.ts on empty hosts', async () => {
   assert.match(remarkText(found[0]!), /not set up.*all\.ts/s)
 })
 
-test('after the loss of all data, status does not advise a new backup', async () => {
+test('after the loss of all data, status does not advise a new backup or copy', async () => {
   const w = await secured()
   for (const name of ['etcd1', 'etcd2', 'etcd3']) w.wipe(name)
   const kinds = (await findingsOf(w, w.demo)).map(({ kind }) => kind)
   assert.deepEqual(kinds, ['member-down', 'member-down', 'member-down'])
+
+  const backup = { ...w.demo.backup, elsewhere: { repository: 'sftp:store:etcd' } }
+  const withRestic = await findingsOf(w, { ...w.demo, backup } as ClusterSpec)
+  assert.ok(!withRestic.some(({ kind }) => kind === 'no-copy'))
 })
