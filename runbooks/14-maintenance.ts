@@ -104,9 +104,9 @@ export default runbook(
 
     const fragmented = leaderLast(mustCompact ? members : await hostsWhere(members, isWorthDefragmenting))
     // In a full database, only the compaction shows how much a copy needs.
-    const noSpace = await allProblems(fragmented.map(noSpaceForCopy))
-    if (!isOverQuota) await check('Check the disk space for a copy of each database', noSpace)
-    else if (options.dryRun && fullDatabase(state)) await report(noSpace.map(mayBeRefused))
+    const noSpace = () => allProblems(fragmented.map(noSpaceForCopy))
+    if (!isOverQuota) await check('Check the disk space for a copy of each database', noSpace())
+    else if (options.dryRun && fullDatabase(state)) await report((await noSpace()).map(mayBeRefused))
     const outage = fragmented[0] && keepsQuorum && neededByClients(run, fragmented[0])
     await run.checkRealRun('Check that quorum holds while a member pauses', outage)
     // A full cluster already refuses writes, and restarts would delay its recovery.
