@@ -26,7 +26,7 @@ import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { membersThatLeft, revokedLoadBalancers, whoLeft } from './etcd/cluster/former-members.ts'
 import { isOutsider, newAddress } from './etcd/cluster/identity.ts'
 import { type Marker, timestampFor } from './etcd/cluster/marker.ts'
-import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
+import { listEntry, unlistedMembers, unlistedVoters, votes } from './etcd/cluster/member-list.ts'
 import { hasQuorum } from './etcd/cluster/quorum.ts'
 import { inspect, inspectMember, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
 import { hostsInMove, oldMembers } from './etcd/cluster/unfinished-move.ts'
@@ -63,10 +63,8 @@ import {
   connectToLeaving,
   isRemoved,
   leavingHosts,
-  liveVoters,
   nameOrId,
   noQuorumAfterRemoval,
-  votes,
 } from './tasks/11-members/leaving.ts'
 import { keepLoadBalancersServing } from './tasks/11-members/load-balancers.ts'
 import { AFTER_MOVE, showPlan, showRetirement } from './tasks/11-members/plan.ts'
@@ -184,7 +182,7 @@ export default runbook(
     // A member that does not vote blocks every join, so it leaves first. A member that votes helps quorum, so it leaves last.
     state = await inspect(cluster)
     const entries = unlistedMembers(state).filter(({ id }) => confirmed.includes(id))
-    const voting = await liveVoters(state, entries)
+    const voting = (await unlistedVoters(state)).filter(entry => entries.includes(entry))
     const notVoting = entries.filter(entry => !voting.includes(entry))
     await removeMembers(run, notVoting, leaving, withClients)
     await startVoters(run)
@@ -303,7 +301,7 @@ async function takeLeadership({ cluster, change }: Run, entries: ListedMember[])
 async function transferFrom(entry: ListedMember, peer: Member) {
   const state = await inspect(peer.cluster)
   const [url] = entry.clientUrls
-  if (url && !leader(state) && votes(state, entry))
+  if (url && !leader(state) && (await votes(state, entry)))
     await peer.change`retry_unless 'no leader endpoint given' etcdctl --endpoints=${url} move-leader ${peer.status!.id}`
 }
 

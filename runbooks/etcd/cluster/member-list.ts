@@ -1,12 +1,13 @@
 import { validUrls } from '../../../lib/steps/answers.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
+import { linesOf } from '../../../lib/util/text.ts'
 import type { HostSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
 import type { ListedMember } from './etcdctl-json.ts'
 import type { ClusterState, Member } from './state.ts'
-import { serving } from './state.ts'
 
 // Matches etcd's member list with the hosts of the inventory.
 
@@ -114,9 +115,34 @@ export const hostAt = (
   return { ...like, name, address, peerAddress: address, machine, ssh: { ...like.ssh, host: address } }
 }
 
-/** Whether any serving member has a connection to this member. */
-export const isConnected = (state: ClusterState, { id }: ListedMember): boolean =>
-  serving(state).some(member => member.status!.links.includes(id))
+/** The peer URLs of these entries that `from` cannot connect to, as lines such as `10.0.0.1/2380 refused`. */
+export const closedPeerUrls = async (from: Host, entries: ListedMember[]): Promise<string[]> => {
+  const targets = entries.flatMap(({ peerUrls }) => peerUrls).map(probeTarget)
+  return linesOf(await from.output(sh`probe_ports ${targets}`)).filter(line => !line.endsWith(' open'))
+}
+
+/**
+ * Whether another member has a connection to this member. etcd can count a peer twice, and its metrics then keep the link
+ * after that peer's death. So the member must also report its status, or answer at its peer port. A failed probe keeps the link.
+ */
+export const isConnected = async ({ members }: ClusterState, entry: ListedMember): Promise<boolean> => {
+  const peers = members.filter(({ status }) => status)
+  if (!peers.some(({ status }) => status!.links.includes(entry.id))) return false
+  if (peers.some(({ status }) => status!.id === entry.id)) return true
+  const closed = await onAll(peers, peer => closedPeerUrls(peer, [entry]))
+  return closed.some(urls => urls.length < entry.peerUrls.length)
+}
+
+/** False for a learner, and for a member that is down or never started. Such a member blocks every join. */
+export const votes = async (state: ClusterState, entry: ListedMember): Promise<boolean> =>
+  !entry.isLearner && entry.name !== '' && isConnected(state, entry)
+
+/** The members that vote, although the inventory does not list them. */
+export const unlistedVoters = async (state: ClusterState): Promise<ListedMember[]> => {
+  const entries = unlistedMembers(state)
+  const isVoting = await Promise.all(entries.map(entry => votes(state, entry)))
+  return entries.filter((_, at) => isVoting[at])
+}
 
 /** The option that makes `etcdctl` on any member ask this member. */
 export const endpointOption = ({ address, cluster }: Host): string =>

@@ -6,7 +6,7 @@ import { queryEndpoint } from '../cluster/endpoint.ts'
 import type { EndpointStatus } from '../cluster/etcdctl-json.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { lostPeerAddresses, newAddress } from '../cluster/identity.ts'
-import { clientUrl, listEntry } from '../cluster/member-list.ts'
+import { clientUrl, listEntry, unlistedVoters } from '../cluster/member-list.ts'
 import { hasQuorum, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, serving, startupTask } from '../cluster/state.ts'
 import { membersToResume } from '../cluster/unfinished-operation.ts'
@@ -111,6 +111,7 @@ export const diagnose = async (state: ClusterState) =>
     leftOut: hostsWhere(state.members, ifLeftOut),
     survivors: survivorsOf(state),
     servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),
+    unlistedVoters: unlistedVoters(state),
     /** The commands to run if lost disks have cost the cluster its quorum. */
     recovery: (await isRestoring(state))
       ? undefined

@@ -1,6 +1,6 @@
 import { type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { asName, validUrls } from '../../../lib/steps/answers.ts'
-import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import type { ListedMember, MemberList } from '../cluster/etcdctl-json.ts'
@@ -42,19 +42,20 @@ const missingEntries = (state: ClusterState): ListedMember[] => {
 }
 
 /** The members that serve at another address than the inventory has. */
-const runningElsewhere = ({ members }: ClusterState): Member[] =>
+const runningElsewhere = async ({ members }: ClusterState): Promise<Member[]> =>
   members.some(member => member.isBootstrapping)
     ? []
-    : members.filter(
+    : hostsWhere(
+        members,
         member =>
           !member.status && hasNewPeerAddress(member) && isConnected(member.cluster, listEntry(member)!),
       )
 
 /** Whether a member list is known, and the inventory has the machine of each member. It may list more machines. */
-export const listsEveryMember = (state: ClusterState): boolean =>
-  state.lists.length > 0 && !missingEntries(state).length && !runningElsewhere(state).length
+export const listsEveryMember = async (state: ClusterState): Promise<boolean> =>
+  state.lists.length > 0 && !missingEntries(state).length && !(await runningElsewhere(state)).length
 
-const differentList = (state: ClusterState, list: MemberList): Problem | undefined => {
+const differentList = async (state: ClusterState, list: MemberList): Promise<Problem | undefined> => {
   const { members } = state
   const output = list.members
     .map(({ name, id, peerUrls }) => `${id} ${name || '(not started)'} ${peerUrls.join()}`)
@@ -80,7 +81,7 @@ const differentList = (state: ClusterState, list: MemberList): Problem | undefin
       'Otherwise remove it from the inventory, or rename its data and add it as an empty member:',
     )
 
-  const elsewhere = runningElsewhere(state)
+  const elsewhere = await runningElsewhere(state)
   if (elsewhere.length)
     return refuse(
       'new-address',
@@ -176,6 +177,6 @@ const differentSettings = async (state: ClusterState): Promise<Problem | undefin
 /** The cluster has other members than the inventory. A move is not checked here, because it has its old members on purpose. */
 export const differentMembers = async (state: ClusterState): Promise<Problem | undefined> => {
   const [list] = state.lists
-  const problem = list ? differentList(state, list) : await differentSettings(state)
+  const problem = await (list ? differentList(state, list) : differentSettings(state))
   return problem && !(await hostsInMove(state)).length ? problem : undefined
 }

@@ -5,8 +5,6 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
-import type { ListedMember } from '../cluster/etcdctl-json.ts'
-import { probeTarget } from '../cluster/member-list.ts'
 import { bracket } from '../inventory/formats.ts'
 
 /** Ports of the host `to` that the member `from` cannot connect to. `next` opens them. */
@@ -58,10 +56,4 @@ const howToOpen = async (host: Host, ports: number[]): Promise<Advice> => {
   const rules = [ports.map(port => `--add-port=${port}/tcp`).join(' ')]
   if (host.role !== 'member' && host.cluster.virtualAddress) rules.push('--add-protocol=vrrp')
   return rules.map(rule => onHost(host, `firewall-cmd ${rule} && firewall-cmd --permanent ${rule}`))
-}
-
-/** The peer URLs of these entries that `from` cannot connect to, as lines such as `10.0.0.1/2380 refused`. */
-export const closedPeerUrls = async (from: Host, entries: ListedMember[]): Promise<string[]> => {
-  const targets = entries.flatMap(({ peerUrls }) => peerUrls).map(probeTarget)
-  return linesOf(await from.output(sh`probe_ports ${targets}`)).filter(line => !line.endsWith(' open'))
 }

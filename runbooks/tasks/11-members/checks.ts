@@ -3,12 +3,12 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { strandedClients } from '../../etcd/clients/endpoints.ts'
 import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { tooLittleSpace, WAL_FILES } from '../../etcd/cluster/disk-space.ts'
-import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { unlistedVoters } from '../../etcd/cluster/member-list.ts'
 import { inventoryQuota, largestDatabase, overQuota } from '../../etcd/cluster/quota.ts'
 import { inspect, type Member, serving } from '../../etcd/cluster/state.ts'
 import { MIN_FREE } from '../../etcd/health/preflight/disks.ts'
 import { joiningMembers, joinProgress, replayedBytes } from './joining.ts'
-import { unseenClients, votes } from './leaving.ts'
+import { unseenClients } from './leaving.ts'
 
 /** A new member starts with the inventory's quota. Raising it therefore also helps while a member is lost. */
 export async function checkCapacity({ cluster, members, check }: Run, replaced?: Member[]) {
@@ -43,6 +43,6 @@ export async function checkClients(
     strandedClients(cluster, leaving, isUpdated),
     !isUpdated && leaving.map(host => unseenClients(state, host)),
   )
-  if (unlistedMembers(state).some(entry => votes(state, entry)))
+  if ((await unlistedVoters(state)).length)
     await checkRealRun('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
 }

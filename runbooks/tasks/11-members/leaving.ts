@@ -1,35 +1,20 @@
 import { notice, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
-import { except, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
-import { hostAt, isConnected, unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { hostAt, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
 import { type ClusterState, inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import type { HostSpec } from '../../etcd/inventory/cluster.ts'
 import { url } from '../../etcd/inventory/formats.ts'
-import { closedPeerUrls } from '../../etcd/network/closed-ports.ts'
 import { halfRetired, isFormerMember } from './former-machines.ts'
 
 // Members that the inventory no longer lists. The commands are in runbooks/11-members.ts.
 
 /** A member that never started has only an ID. */
 export const nameOrId = ({ name, id }: ListedMember): string => name || id
-
-/** False for a learner, and for a member that is down or never started. Such a member blocks every join. */
-export const votes = (state: ClusterState, entry: ListedMember): boolean =>
-  !entry.isLearner && entry.name !== '' && isConnected(state, entry)
-
-/** The entries that vote. The metrics can keep the link to a dead member, so a peer must also reach its port. */
-export const liveVoters = async (state: ClusterState, entries: ListedMember[]): Promise<ListedMember[]> => {
-  const live: ListedMember[] = []
-  for (const entry of entries.filter(one => votes(state, one))) {
-    const closed = await onAll(serving(state), peer => closedPeerUrls(peer, [entry]))
-    if (closed.some(urls => urls.length < entry.peerUrls.length)) live.push(entry)
-  }
-  return live
-}
 
 /** The hosts of unlisted members, and of members that an interrupted run has removed. They use the first member's ssh settings. */
 export const leavingHosts = async (state: ClusterState): Promise<HostSpec[]> => {

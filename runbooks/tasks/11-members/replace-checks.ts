@@ -22,6 +22,8 @@ import {
   listEntry,
   UPDATE_INVENTORY,
   unlistedMembers,
+  unlistedVoters,
+  votes,
 } from '../../etcd/cluster/member-list.ts'
 import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
 import { canBeReplaced, cutOffFrom, healthyWithout, readQuorum } from '../../etcd/cluster/quorum.ts'
@@ -33,7 +35,7 @@ import type { Exception } from '../../etcd/launcher/exceptions.ts'
 import { GUARDS } from '../../etcd/launcher/guards.ts'
 import { checkCapacity } from './checks.ts'
 import { servingPeers } from './joining.ts'
-import { nameOrId, votes } from './leaving.ts'
+import { nameOrId } from './leaving.ts'
 import { canResumeJoin } from './replace.ts'
 
 // What --replace needs. The condition of the replaced member itself is not a reason to refuse.
@@ -143,14 +145,15 @@ export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined>
     return refuse(`the data of ${second} differs from ${first}, and could be copied`, { next: STATUS })
 
   const because = 'etcd adds no member while another member is down, or is a learner'
-  const unlisted = unlistedMembers(state).filter(entry => !votes(state, entry))
+  const voting = await unlistedVoters(state)
+  const unlisted = unlistedMembers(state).filter(entry => !voting.includes(entry))
   if (unlisted.length)
     return refuse(`${listed(unlisted.map(nameOrId))} must leave the cluster first`, {
       because,
       next: [UPDATE_INVENTORY, 'Otherwise:', runbookCommand('11-members')],
     })
 
-  const down = others.filter(blocksJoin)
+  const down = await hostsWhere(others, blocksJoin)
   if (!down.length) return
   return refuse(`${names(down)} must serve first`, {
     because,
@@ -165,10 +168,10 @@ export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined>
 }
 
 /** The join removes the entry of an empty member: see `replacedEntries`. */
-function blocksJoin(member: Member): boolean {
+async function blocksJoin(member: Member): Promise<boolean> {
   const entry = listEntry(member)
   if (!entry) return false
-  if (member.unreachable) return !votes(member.cluster, entry)
+  if (member.unreachable) return !(await votes(member.cluster, entry))
   return member.hasData && member.status?.isLearner !== false
 }
 
@@ -180,7 +183,7 @@ async function otherMachine(member: Member): Promise<Problem | undefined> {
   // It was removed by hand or by an interrupted run, or it cannot start at its new address.
   const wasMember =
     (hasData || operationMarker !== undefined) && !leftAt && !(await isRevoked(cluster, member))
-  if (wasMember && !(entry && isConnected(cluster, entry))) return
+  if (wasMember && !(entry && (await isConnected(cluster, entry)))) return
   return refused(`Not replacing ${name}: the cluster has no such member at ${member.peerAddress}`, {
     next: [UPDATE_INVENTORY, 'Otherwise add or move the member:', runbookCommand('11-members')],
   })

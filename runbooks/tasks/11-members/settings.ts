@@ -17,9 +17,10 @@ const ANY_FLAG = /^[^.]+$/
 /** While a member is down, no other runbook can apply a setting. So the repair does not wait for that. */
 export async function allowedSettings({ cluster }: Run): Promise<RegExp> {
   const state = await inspect(cluster)
+  const connected = await Promise.all(unlistedMembers(state).map(entry => isConnected(state, entry)))
   const isDown =
     state.members.some(member => listEntry(member) && !(member.status && member.hasData)) ||
-    unlistedMembers(state).some(entry => !isConnected(state, entry))
+    connected.includes(false)
   return isDown ? ANY_FLAG : OWN_SETTINGS
 }
 

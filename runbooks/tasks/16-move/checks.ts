@@ -6,6 +6,7 @@ import { bytes, linesOf, names } from '../../../lib/util/text.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { type ListedMember, readEndpointStatus } from '../../etcd/cluster/etcdctl-json.ts'
 import {
+  closedPeerUrls,
   hasNewPeerAddress,
   hostIn,
   listEntry,
@@ -20,7 +21,6 @@ import { quotaLimit } from '../../etcd/config/etcd-yaml.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { moveMarker } from '../../etcd/inventory/paths.ts'
 import { minor } from '../../etcd/inventory/releases.ts'
-import { closedPeerUrls } from '../../etcd/network/closed-ports.ts'
 import { allowedPeerNames } from '../../etcd/pki/allowed-peer-names.ts'
 
 // A new machine asks the old members on their client ports. 16-move never logs in to their hosts.

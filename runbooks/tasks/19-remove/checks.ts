@@ -23,16 +23,16 @@ export const notThisMember = (member: Member): Problem | undefined => {
 }
 
 /** A name in --without is not a host that is gone. */
-export const notGone = (state: ClusterState, name: string): Problem | undefined => {
+export const notGone = async (state: ClusterState, name: string): Promise<Problem | undefined> => {
   if (!hostsOf<Host>(state).some(host => host.name === name && host.unreachable))
     return refused(`${name} is not an unreachable host of ${state.name}`, {
       next: `remove ${name} from --without`,
     })
   const member = state.members.find(member => member.name === name)
   const entry = member && listEntry(member)
-  if (entry && isConnected(state, entry))
+  if (entry && (await isConnected(state, entry)))
     return refused(`etcd still runs on ${name}`, {
       because: 'the cluster could accept writes after the last backup',
-      next: `repair ssh on ${name}, or switch that machine off. If it is already off, wait: its peers can need three minutes to close their connections`,
+      next: `repair ssh on ${name}, or switch that machine off`,
     })
 }

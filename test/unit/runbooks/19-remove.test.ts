@@ -166,6 +166,16 @@ for (const [message, cause, ...words] of REFUSALS)
     assert.deepEqual([w.log, w.asked], [[], []])
   })
 
+test('19 accepts a dead member in --without, although the metrics keep its link', async () => {
+  const w = await running()
+  w.switchOff(ETCD3)
+  w.forge((_, query, answer) =>
+    query.endsWith('probe_ports 10.0.0.13/2380') ? '10.0.0.13/2380 filtered' : answer,
+  )
+  await w.run(remove, ['--without', 'etcd3'])
+  assert.match(w.state(), /etcd1\.etcd\.removed-\w+\/member/)
+})
+
 test('19 refuses a cluster with the same name and another CA', async () => {
   const [production, staging] = [await runningCluster(), await runningCluster()]
   await assert.rejects(production.w.run(remove, [], staging.demo), { exit: 5, message: /another client CA/ })

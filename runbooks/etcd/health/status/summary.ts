@@ -1,23 +1,18 @@
 import { count, listed, names } from '../../../../lib/util/text.ts'
-import { unlistedMembers } from '../../cluster/member-list.ts'
 import { failureTolerance } from '../../cluster/quorum.ts'
-import { type ClusterState, quorum } from '../../cluster/state.ts'
+import { quorum } from '../../cluster/state.ts'
 import { isServing } from '../members.ts'
 import type { ClusterReading } from './read.ts'
 
-const isConnected = ({ members }: ClusterState, id = ''): boolean =>
-  members.some(({ status }) => status?.links.includes(id))
-
 /** How many members serve, and how many may fail (etcd FAQ, "What is failure tolerance?"). */
 const availability = (cluster: ClusterReading): string => {
-  const { state, members, alarms, servingWithoutSsh } = cluster
+  const { members, alarms, servingWithoutSsh } = cluster
   if (!members.length) return 'No member is reachable from here, so the state of the cluster is unknown'
   const size = cluster.clusterCount
   if (size > 1) return `The members form ${size} different clusters, so clients may see different keys`
   const { voters } = cluster.quorum
-  const unlisted = unlistedMembers(state).filter(
-    ({ id, isLearner }) =>
-      !isLearner && isConnected(state, id) && !members.some(({ status }) => status?.memberId === id),
+  const unlisted = cluster.unlistedVoters.filter(
+    ({ id }) => !members.some(({ status }) => status?.memberId === id),
   )
   const up = [...members.filter(isServing), ...servingWithoutSsh, ...unlisted]
   const serving = up.length

@@ -195,6 +195,14 @@ test('two lost members of five are replaced in one run', async () => {
   assert.deepEqual([w.wrong, w.cluster.members.map(w.keysOf)], [[], Array(5).fill('old')])
 })
 
+test('two lost members of five are replaced, although the metrics keep the link to the second', async () => {
+  const w = restorable(5)
+  for (const at of [3, 4]) lose(w, at)
+  w.staleLink = member(w, 4)
+  await w.join()
+  assert.deepEqual([w.wrong, w.cluster.members.map(w.keysOf)], [[], Array(5).fill('old')])
+})
+
 test('a leftover learner that the inventory lists becomes a voting member', async () => {
   const w = restorable()
   w.learners.add('etcd3')

@@ -11,7 +11,7 @@ import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { findingsOf, freshCluster, refusal } from '../guards/fixture.ts'
-import { lose, type Restorable, restarted, skipWaits, withEtcd } from '../promises/fixture.ts'
+import { lose, type Restorable, restarted, skipWaits, smaller, withEtcd } from '../promises/fixture.ts'
 
 const DATA = '/var/lib/etcd/etcd2.etcd'
 const UNVERIFIED = '/var/lib/etcd-runbooks/kept/etcd.service/.paths'
@@ -65,6 +65,19 @@ for (const [name, cause] of Object.entries(STATES))
     await replace(w)
     assertReplaced(w)
     assert.deepEqual(others(), before)
+  })
+
+for (const [kind, message] of [
+  ['a listed', /etcd5 must serve first/],
+  ['an unlisted', /etcd5 must leave the cluster first/],
+] as const)
+  test(`--replace stops no member while ${kind} member is dead, although the metrics keep its link`, async () => {
+    const w = restorable(5)
+    stop(w, 'etcd5')
+    w.switchOff('etcd5')
+    w.staleLink = w.cluster.members[4]
+    await assert.rejects(replace(w, kind === 'a listed' ? w.cluster : smaller(w)), { exit: 5, message })
+    assert.deepEqual(w.log, [])
   })
 
 test('--replace applies no pending minor version, port or style', async () => {

@@ -8,6 +8,7 @@ const NO_LEADER = { status: { leaderId: '0' }, list: false } as const
 const ONLY_HEALTH_PAGE = { ...DOWN, outputs: { health_pages: '{"health":"true"}' } }
 const alarm = (...errors: string[]) => ({ etcd1: { status: { errors } } })
 const ofFive = (...links: number[]) => ({ etcd1: { list: [1, 2, 3, 4, 5].map(entry), links } })
+const DEAD_FIFTH = { outputs: { 'probe_ports 10.0.0.15/2380': '10.0.0.15/2380 filtered' } }
 const LEARNER = {
   etcd1: { list: [entry(1), entry(2), { ...entry(3), isLearner: true }] },
   etcd3: { status: { isLearner: true } },
@@ -36,6 +37,11 @@ const CASES: [string, Hosts, RegExp][] = [
   ],
   ['a learner', LEARNER, /^healthy, learner: 2 of 2 members serve. One more/],
   ['one unlisted member is connected', ofFive(2, 3, 5), /^degraded, .* 4 of 5 .* 1 failure$/],
+  [
+    'an unlisted member is off, but its link still shows',
+    { ...onAllMembers(DEAD_FIFTH), etcd1: { ...ofFive(4, 5).etcd1, ...DEAD_FIFTH } },
+    /4 of 5 .* 1 failure$/,
+  ],
   ['two unlisted members are connected', ofFive(4, 5), /5 of 5 .* 2 failures$/],
   [
     'NOSPACE',
