@@ -45,6 +45,10 @@ export const commits = async (member: Member): Promise<boolean> => {
   return !stalled && !unknown
 }
 
+/** False if the member is stalled, or reports an alarm. */
+export const mayAcceptWrites = async (member: Member): Promise<boolean> =>
+  !(await isStalled(member)) && !(await probeCommit(member)).alarms.length
+
 /** If the metrics cannot be read, a commit also shows that the member has a leader. */
 export const hasLeader = async (member: Member): Promise<boolean> => {
   const { status, isActive, cluster } = member

@@ -2,13 +2,14 @@ import { failed } from '../../../lib/errors/problem.ts'
 import { noFile } from '../../../lib/resources/files.ts'
 import { listeners } from '../../../lib/resources/network.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
-import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Service } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { newAddress } from '../cluster/identity.ts'
 import { inspect, inspectMembers, serving } from '../cluster/state.ts'
+import { mayAcceptWrites } from '../cluster/writes.ts'
 import { template } from '../config/template.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { firewallProgram, firewallRules, firewallUnit, firewallUnitFile } from '../inventory/paths.ts'
@@ -52,14 +53,14 @@ export function firewallService({ cluster, agreeByName }: Run): Service {
     confirm: hosts =>
       agreeByName(`Change the firewall of ${names(hosts)}, one host at a time.${ufwWarning}
 Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a new ssh login works.`),
-    // No `blocked`: a repair needs new rules while a member is down. See docs/decisions/017.
+    // No `blocked`: a repair needs new rules while a member is down, or accepts no writes. See docs/decisions/017.
     restart: async host => sh`
       ${STOP_TIMER}
       systemctl reset-failed etcd-firewall-rollback.service 2>/dev/null || :
       cp "$SESSION"/${upload(template('etcd-firewall.sh'))} ${SCRIPT_COPY}
       systemd-run --quiet --unit=etcd-firewall-rollback --on-active=${ROLLBACK_SECONDS} --timer-property=AccuracySec=100ms /bin/sh ${SCRIPT_COPY} rollback
       sh ${SCRIPT_COPY} load
-      ${(await servingOn(host)).map(untilHealthy)}`,
+      ${(await hostsWhere(await servingOn(host), mayAcceptWrites)).map(untilHealthy)}`,
     // No `waitFor`: a blocked port stays blocked, and the timer is running.
     unavailable: async host => (await host.testLogin()) ?? blockedPorts(host),
     rollbackTimer: {

@@ -151,6 +151,15 @@ test('while a member is down, the rules change, and a wrong rule still rolls bac
   assert.equal(w.rules(), rules)
 })
 
+test('a member that already accepts no writes need not be healthy after new rules', async () => {
+  for (const answer of ['stalled', 'memberID:1 alarm:CORRUPT']) {
+    const w = running({ 'etcd2 output probe_commit': answer })
+    await w.run(partOf(preflight, setNamesAndFirewall))
+    assert.deepEqual(w.hostsThatRan('sh'), ['lb1', 'lb2', 'etcd2', 'etcd3', 'etcd1'])
+    assert.deepEqual(w.hostsThatRan('until_ok'), ['etcd3', 'etcd1'])
+  }
+})
+
 test('an unlisted member keeps its peer rules until it has left, also on a host without rules', async () => {
   for (const hadRules of [true, false]) {
     const w = running()
