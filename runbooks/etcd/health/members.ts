@@ -202,7 +202,7 @@ export function* withLastResort(
 /** Why a member does not serve, and restarts after crashes. */
 function* memberHealth(
   member: MemberDiagnosis,
-  { recovery, ifBeyondRepair, hasQuorum }: Diagnosis,
+  { members, recovery, ifBeyondRepair, hasQuorum }: Diagnosis,
 ): Findings {
   const { host, name, role, wrongAnswer } = member
   if (wrongAnswer)
@@ -248,6 +248,8 @@ function* memberHealth(
   }
 
   const lacksLeader = role === 'no leader' || isWaitingForQuorum(member)
+  // Without quorum, all members get the same advice, so it is printed once.
+  const first = members.find(other => !hasQuorum && other.role === 'no leader') ?? member
   if (role === 'unknown' && !lacksLeader && !member.isStalled) yield whyUnknown(member, recovery)
   else if (lacksLeader)
     yield fail(
@@ -255,8 +257,8 @@ function* memberHealth(
       `${name} has no leader. It serves no writes and no linearizable reads`,
       recovery ?? [
         'after a network fault, wait two minutes: the members reconnect automatically. Then run status again.',
-        'Otherwise first fix the other findings. If there are none, read its log, and the log of a peer:',
-        showLog(host, 'etcd'),
+        `Otherwise first fix the other findings. If there are none, read the logs of ${first.name} and its peers:`,
+        showLog(first.host, 'etcd'),
         ifBeyondRepair,
       ],
     )

@@ -157,9 +157,10 @@ test('a pending peer port is one warning, and not a new address', async () => {
   assert.deepEqual(kinds, ['new-port', 'no-backup'])
 })
 
-test('without a leader, the first advice is to wait', async () => {
-  const [first] = await findings(onAllMembers({ status: { leaderId: '0' }, list: false }))
+test('without a leader, the first advice is to wait, and all members share it', async () => {
+  const [first, , third] = await findings(onAllMembers({ status: { leaderId: '0' }, list: false }))
   assert.match(first!, /^fail no-leader: [^→]*→ after a network fault, wait two minutes/)
+  assert.equal(third!.split('→')[1], first!.split('→')[1])
 })
 
 test('a cluster that was set back comes before the start of a member', async () => {
