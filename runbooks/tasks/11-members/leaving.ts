@@ -100,11 +100,15 @@ export const noQuorumAfterRemoval = async (state: ClusterState): Promise<Problem
   const size = state.lists[0]!.members.filter(entry => !entry.isLearner && !leaving.includes(entry)).length
   const { healthy, cutLinks } = await readQuorum(state)
   if (formQuorum(healthy, { voters: size, cutLinks })) return
+  const who = listed(leaving.map(nameOrId))
   const cut = cutLinks.length ? ', and some cannot connect to each other' : ''
-  return refused(
-    `Without ${listed(leaving.map(nameOrId))}, only ${healthy.length} of ${size} members would serve${cut}`,
-    { next: ['bring the other members back first. To see why they are down:', runbookCommand('status')] },
-  )
+  return refused(`Without ${who}, only ${healthy.length} of ${size} members would serve${cut}`, {
+    next: [
+      'bring the other members back first. To see why they are down:',
+      runbookCommand('status'),
+      `If a member is lost, keep ${who} in the inventory until the lost member is replaced.`,
+    ],
+  })
 }
 
 /** Without a member list, nothing shows that a removal is safe. */

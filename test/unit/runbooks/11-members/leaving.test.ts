@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { leavingHosts } from '../../../../runbooks/tasks/11-members/leaving.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { cluster, member as host } from '../../simulation/cluster-spec.ts'
 import { asked, listOf, serving } from '../../simulation/fake-members.ts'
 import { restorable } from '../09-restore/restorable.ts'
+import { lose, smaller } from '../promises/fixture.ts'
 
 test('an unlisted member leaves after the cluster name is typed, and its host is retired', async () => {
   const w = restorable(3, ({ etcd }) => Object.assign(etcd, { walBase: '/wal' }))
@@ -32,6 +34,16 @@ test('no member leaves if another member goes down while the question is open', 
     /only 1 of 2 members/,
   )
   assert.deepEqual(w.log, [])
+})
+
+test('a lost member is replaced before a healthy member leaves, as the refusal advises', async () => {
+  const w = restorable()
+  lose(w, 'etcd2')
+  const refusal = await w.join(smaller(w)).catch(error => error)
+  assert.match(adviceText(refusal.details.next), /keep etcd3 in the inventory/)
+  await w.join()
+  await w.join(smaller(w))
+  assert.deepEqual([w.wrong, [...w.listed.get('old')!].sort()], [[], ['etcd1', 'etcd2']])
 })
 
 test('a member that the cluster has under another name, at an address of the inventory, does not leave', async () => {
