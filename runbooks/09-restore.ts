@@ -34,10 +34,10 @@ import { untilHealthy } from './etcd/service/restart.ts'
 import { type Aside, setAside } from './etcd/service/set-aside.ts'
 import { mustApplyAccess } from './tasks/09-restore/access.ts'
 import {
-  checkAndPrepare,
   checkLocalFiles,
   checkResume,
   confirmSwitch,
+  prepareMembers,
   usableSnapshot,
 } from './tasks/09-restore/before-stop.ts'
 import { hasLowerQuota, raisedQuota } from './tasks/09-restore/capacity.ts'
@@ -129,7 +129,7 @@ export default runbook(
     const remaining = await remainingAfterLoss(run)
     if (remaining.length) return endAfterLoss(run, remaining)
 
-    const interrupted = await checkAndPrepare(run)
+    const interrupted = await prepareMembers(run)
     if (!options.own.has('rehearse')) run.atEnd(updateClientCredentials)
     if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
     else await restore(run)

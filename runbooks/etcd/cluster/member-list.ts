@@ -122,8 +122,8 @@ export const closedPeerUrls = async (from: Host, entries: ListedMember[]): Promi
 }
 
 /**
- * Whether another member has a connection to this member. etcd can count a peer twice, and its metrics then keep the link
- * after that peer's death. So the member must also report its status, or answer at its peer port. A failed probe keeps the link.
+ * Whether another member has a connection to this member. etcd's metrics can keep the link to a dead machine for minutes.
+ * So the member must also report its status, or answer at its peer port. A failed probe keeps the link.
  */
 export const isConnected = async ({ members }: ClusterState, entry: ListedMember): Promise<boolean> => {
   const peers = members.filter(({ status }) => status)

@@ -24,7 +24,7 @@ export const checkLocalFiles: typeof validateOptions = async (cluster, options, 
 }
 
 /** Checks the members, and sets up new machines with --set-up. Returns the marker of an interrupted restore. */
-export async function checkAndPrepare(run: RestoreRun) {
+export async function prepareMembers(run: RestoreRun) {
   const { cluster, options, check } = run
   const interrupted = await interruptedRestore(cluster)
   await chooseScheme(run)
