@@ -10,7 +10,11 @@ import { lose, smaller } from '../promises/fixture.ts'
 test('an unlisted member leaves after the cluster name is typed, and its host is retired', async () => {
   const w = restorable(3, ({ etcd }) => Object.assign(etcd, { walBase: '/wal' }))
   const metrics = '/var/lib/prometheus/node-exporter/etcd.prom'
-  w.write('etcd3', metrics, 'etcd_backup_last_success_timestamp_seconds{cluster="demo",member="etcd3"} 1')
+  w.write(
+    'etcd3',
+    metrics,
+    'etcd_backup_last_success_timestamp_seconds{cluster="demo",etcd_cluster="demo",member="etcd3"} 1',
+  )
   w.write('etcd3', 'enabled etcd-backup.timer', '')
   const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
   await w.join(wanted)

@@ -26,7 +26,7 @@ export const takeBackup = (m: Machine) => {
   write(
     m,
     `${backupSetting(m, 'TEXTFILES')}/etcd.prom`,
-    'etcd_backup_last_success_timestamp_seconds{cluster="demo",member="etcd"} 1',
+    'etcd_backup_last_success_timestamp_seconds{cluster="demo",etcd_cluster="demo",member="etcd"} 1',
   )
 }
 
