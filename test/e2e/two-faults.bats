@@ -34,6 +34,10 @@ teardown_file() {
   runbook 14-maintenance --yes
   [ "$(ctl etcd3 put /again yes)" = OK ]
   run -0 runbook status
+
+  # The new members of later tests replay these writes too. 11-members predicts that only for a log above 64 MB.
+  sed -i 's/quota-backend-bytes: 20000000/quota-backend-bytes: 100000000/' "$INVENTORY"
+  runbook 04-cluster --yes
 }
 
 @test 'G1: two disks are not mounted, and no runbook restores over them' {
@@ -80,8 +84,6 @@ lose_data() { on "$1" sh -c "systemctl stop etcd && mv /var/lib/etcd/$1.etcd /sr
 }
 
 @test 'two members do not start for an unknown reason, and the survivor restores the cluster' {
-  # The first test can leave a database file of the size of its quota.
-  sed -i 's/quota-backend-bytes: 20000000/quota-backend-bytes: 100000000/' "$INVENTORY"
   head -c 500000 /dev/zero | tr '\0' x | ctl etcd1 put /large
   for host in etcd2 etcd3; do
     on "$host" sh -c "systemctl stop etcd && truncate -s 16384 /var/lib/etcd/$host.etcd/member/snap/db &&
