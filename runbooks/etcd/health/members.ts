@@ -154,10 +154,12 @@ function* cutLinks(
   const reported = members.slice(0, members.indexOf(member)).map(one => one.name)
   // Two members with new addresses cannot find each other until they have moved.
   const moving = members.flatMap(one => (one.newAddress || hasNewPeerAddress(one.host) ? one.name : []))
+  // A firewall blocks an empty replacement until 11-members adds it.
+  const replaced = members.flatMap(({ host }) => (!host.hasData && hasNewPeerAddress(host) ? host.name : []))
   const peers = cutOffFrom(name, quorum).filter(
-    peer => !reported.includes(peer) && !(moving.includes(name) && moving.includes(peer)),
+    peer => ![...reported, ...replaced].includes(peer) && !(moving.includes(name) && moving.includes(peer)),
   )
-  if (!peers.length) return
+  if (!peers.length || replaced.includes(name)) return
   yield fail('peer-disconnected', `${name} is not connected to ${listed(peers)}`, [
     `check the network and firewalls for port ${state.etcd.peerPort}, proxy variables and peer certificates. Then run:`,
     STATUS,

@@ -157,6 +157,20 @@ test('a pending peer port is one warning, and not a new address', async () => {
   assert.deepEqual(kinds, ['new-port', 'no-backup'])
 })
 
+test('the firewall between the members and an empty replacement is not a finding', async () => {
+  const blocks = (...last: number[]) => ({
+    outputs: { probe_ports: last.map(n => `10.0.0.${n}/2380 filtered`).join('\n') },
+  })
+  const kindsAt = async (address: string) => {
+    const members = demo.members.with(2, { ...demo.members[2]!, address, peerAddress: address })
+    const etcd3 = { ...DOWN, ...blocks(11, 12), files: { '/var/lib/etcd/etcd3.etcd/member': undefined! } }
+    const status = await statusWith({ etcd1: blocks(13), etcd2: blocks(13), etcd3 }, { ...demo, members })
+    return status.findings.map(({ kind }) => kind).join()
+  }
+  assert.match(await kindsAt('10.0.0.13'), /peer-disconnected/)
+  assert.doesNotMatch(await kindsAt('10.0.0.14'), /peer-disconnected/)
+})
+
 test('without a leader, the first advice is to wait, and all members share it', async () => {
   const [first, , third] = await findings(onAllMembers({ status: { leaderId: '0' }, list: false }))
   assert.match(first!, /^fail no-leader: [^→]*→ after a network fault, wait two minutes/)
