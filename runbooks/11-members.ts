@@ -209,6 +209,8 @@ export default runbook(
     await include(backup)
     // The firewall needed its rules for the addresses of moved and removed members until now.
     if (hasOldRules) await include(preflight)
+    if (cluster.monitoring.from.length && (joining.length || hasOldRules))
+      cluster.reminders.set('targets', ['update the targets of Prometheus:', runbookCommand('15-monitoring')])
     const unowned = await unownedCertificates(await inspect(cluster))
     if (unowned.some(one => one.kind === 'load-balancer' && one.isAccepted && isRevocable(one)))
       run.suggest(['a load balancer has left too. Revoke its certificate:', runbookCommand('07-haproxy')])

@@ -50,6 +50,15 @@ test('a lost member is replaced before a healthy member leaves, as the refusal a
   assert.deepEqual([w.wrong, [...w.listed.get('old')!].sort()], [[], ['etcd1', 'etcd2']])
 })
 
+test('after a join, Prometheus needs new targets', async () => {
+  const w = restorable(3, ({ monitoring }) => Object.assign(monitoring, { from: ['10.0.0.5'] }))
+  await w.join()
+  assert.doesNotMatch(adviceText(w.next()), /15-monitoring/)
+  lose(w, 'etcd2')
+  await w.join()
+  assert.match(adviceText(w.next()), /15-monitoring/)
+})
+
 test('a member that the cluster has under another name, at an address of the inventory, does not leave', async () => {
   const of = cluster({}, [host('etcd1', 'fd00::1')])
   const at = (address: string) =>
