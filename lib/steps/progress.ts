@@ -96,7 +96,7 @@ export const trackProgress = (emit: Emit, dryRun = false) => {
     /** Adds the changes of this run to the `state` line of an error. */
     stateAfter: (state?: string): string | undefined => {
       const parts = [...counts].flatMap(([{ number, title }, { changed }]) =>
-        changed ? `${changed} in ${number} ${title}` : [],
+        changed ? `${changed} in ${`${number} ${title}`.trim()}` : [],
       )
       if (!parts.length) return state
       const own = stateOfStep(state)

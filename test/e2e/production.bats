@@ -46,6 +46,7 @@ id_of() { admin member list | awk -F', ' -v name="$1" '$3 == name { print $1 }';
     at $STORE sh -c "useradd -m -p '*' $user && mkdir ~$user/.ssh && cat >~$user/.ssh/authorized_keys" <"secrets/${user/restic/sftp}.pub"
   done
   for step in 3 4 5 6; do page_step $step; done
+  [ "$(stat -c %a monitoring/main/alerts.yml)" = 644 ]
   at 11 cat /opt/etcd/bin/etcdctl | install /dev/stdin "$CLIENTS/etcdctl"
   restart_clients pki/main/access
   holds
@@ -70,6 +71,7 @@ id_of() { admin member list | awk -F', ' -v name="$1" '$3 == name { print $1 }';
   give etcd3 14
   advised 11-members
   [[ $(admin member list) == *"etcd3, https://$NET.14:2380"* ]]
+  grep -F "$NET.14:2381" monitoring/main/targets.json
   holds
 }
 
@@ -88,6 +90,7 @@ id_of() { admin member list | awk -F', ' -v name="$1" '$3 == name { print $1 }';
   give etcd2 52
   advised 11-members
   [[ $(admin member list) == *"$id, started, etcd2, https://$NET.52:2380"* ]]
+  grep -F "$NET.52:2381" monitoring/main/targets.json
   holds
 }
 
@@ -102,6 +105,7 @@ id_of() { admin member list | awk -F', ' -v name="$1" '$3 == name { print $1 }';
   edit '/^      etcd[46]:/d'
   operate 11-members
   [ "$(voters)" = 'etcd2 etcd3 etcd5' ]
+  run -1 grep etcd6 monitoring/main/targets.json
   holds
 }
 
@@ -142,7 +146,7 @@ id_of() { admin member list | awk -F', ' -v name="$1" '$3 == name { print $1 }';
   answered 08-backup --now
   eventually 30 both_wrote_since "$(now)"
   operate 09-restore --snapshot latest
-  [[ $output == *'writes that the snapshot lacks'*'Restart reports'* ]]
+  [[ $output == *'writes that the snapshot lacks'*'Restart: reports'* ]]
   accept_loss_since "$before"
   [ -s "$CLIENTS/accepted" ]
   holds

@@ -40,7 +40,7 @@ function clientsToRestart(cluster: Cluster) {
     .map(({ user }) => user)
   return [
     withPassword.length > 0 &&
-      warning(`Restart ${listed(withPassword)}: a client with a password hangs until it logs in again`),
+      warning(`A client with a password hangs until it logs in again. Restart: ${listed(withPassword)}`),
     notice('Restart each client with a cache or a watch. It may still have keys from before the restore'),
   ]
 }
