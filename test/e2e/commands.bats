@@ -28,7 +28,8 @@ as_planned() {
   [ "$(grep -c '"event":"command"' "$EVENTS")" = "$(grep -c '"event":"command".*"exit":0' "$EVENTS")" ]
 }
 
-last_record() { find "$ROOT/test/lab/.runs" -maxdepth 1 -name "*-$1" | sort | tail -n 1; }
+# Other labs write their records into the same directory.
+last_record() { dirname "$(grep -ls "\"cluster\":\"$LAB\"" "$ROOT"/test/lab/.runs/*-"$1"{,-[0-9]}/events.jsonl | sort | tail -n 1)"; }
 
 @test 'H1: a verbose dry run shows the new files and the commands, and so does its report' {
   run -10 runbook all --dry-run
