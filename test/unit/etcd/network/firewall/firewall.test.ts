@@ -149,6 +149,10 @@ test('while a member is down, the rules change, and a wrong rule still rolls bac
   isWrong = true
   await assert.rejects(w.run(preflight, ETCD1, guarded('off')), /etcd1 did not accept the change/)
   assert.equal(w.rules(), rules)
+  await assert.rejects(
+    w.run(preflight, ['--limit', 'etcd3'], guarded('off')),
+    ({ details }: Problem) => details.state === 'etcd3 is rolled back',
+  )
 })
 
 test('a member that already accepts no writes need not be healthy after new rules', async () => {
