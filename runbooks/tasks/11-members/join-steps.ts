@@ -4,6 +4,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { recheck, waitFor } from '../../../lib/steps/wait.ts'
 import { type Marker, markerOf, timestampFor, writeMarker } from '../../etcd/cluster/marker.ts'
+import { listEntry } from '../../etcd/cluster/member-list.ts'
 import { etcdctlAt, inspect, inspectMember, leader } from '../../etcd/cluster/state.ts'
 import { REPLACING } from '../../etcd/cluster/unfinished-operation.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
@@ -53,6 +54,9 @@ export async function addMembers(run: Run, agreed: Host[]) {
 
 /** Makes an empty member a voting member. */
 export async function joinCluster(run: Run, host: Host) {
+  // systemd retries a failed start. So a learner may have joined between the reads of its disk and of the member list.
+  const entry = listEntry(await inspectMember(host))
+  if (entry?.isLearner && entry.name) run.cluster.facts.clear()
   if (!run.options.dryRun) await stopIf(waitFor(run.cluster, () => cannotJoin(host)))
   const member = await inspectMember(host)
   // etcd adds a member only if the asked peer is connected to all voters. The firewall of a leaving member blocks new peers.

@@ -242,6 +242,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
   const w = simulate(demo, {
     query: (host, query) => more.query?.(host, query) ?? tlsAnswer(host, query),
     functions: { ...functions, ...more.functions },
+    onEvent: more.onEvent,
     output: (m, script, host) => {
       const staged = (name: string) => m.files.get(`${paths.restoreStaging(demo, host)}/${name}`)?.text
       if (script.startsWith('last_start')) return play.journal

@@ -210,6 +210,26 @@ test('a leftover learner that the inventory lists becomes a voting member', asyn
   assert.deepEqual([w.wrong, w.learners.size, w.listed.get('old')!.size], [[], 0, 3])
 })
 
+test('a learner that systemd starts while the run reads the hosts stays in the cluster', async () => {
+  const wal = '/var/lib/etcd/etcd2.etcd/member/wal'
+  let isResumed = false
+  const w = restorable(3, undefined, {
+    functions: { wait_joined: () => (isResumed ? undefined : 'etcd.service does not stay up') },
+    onEvent: event => {
+      if (isResumed && event.event === 'step-end' && /can join/.test(event.title)) w.write('etcd2', wal, '')
+    },
+  })
+  lose(w, 1)
+  await assert.rejects(w.join(), /failed on etcd2/)
+  // The run reads the disk before that start, and the member list after it.
+  machine(w, 'etcd2').files.delete(wal)
+  isResumed = true
+  w.log.length = 0
+  await w.join()
+  assert.doesNotMatch(w.log.join(), /member remove/)
+  assert.deepEqual([w.wrong, w.learners.size], [[], 0])
+})
+
 test('a member with a database but no write-ahead log is replaced, and its files are kept', async () => {
   const w = restorable()
   machine(w, 'etcd2').runs = false
