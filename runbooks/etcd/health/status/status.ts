@@ -63,6 +63,9 @@ const findingsIn = (cluster: Reading): Finding[] => {
   const first = [...wrongInventory(cluster)]
   const isRepeated = ({ message }: Finding) =>
     [...first, ...cluster.machines].some(finding => finding.message === message)
+  const faults = memberFindings(cluster).filter(finding => !isRepeated(finding))
+  const withData = members.flatMap(({ host, name }) => (host.hasData ? name : []))
+  const firstDown = faults.findIndex(({ kind, host }) => kind === 'member-down' && withData.includes(host!))
   // An edit of the inventory needs no quorum.
   const keepsAdvice = (finding: Finding) =>
     cluster.hasQuorum || (finding.level === 'fail' && first.includes(finding))
@@ -74,9 +77,8 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...raised.filter(isFirst),
     ...cluster.machines,
     ...each(members, member => withLastResort(member, cluster, deletedCertificates(member))),
-    // The start of a member could overwrite newer data.
-    ...clusterSetBack(cluster),
-    ...memberFindings(cluster).filter(finding => !isRepeated(finding)),
+    // A restore needs the hosts, links and disks. But the start of a member could overwrite newer data.
+    ...faults.toSpliced(firstDown < 0 ? faults.length : firstDown, 0, ...clusterSetBack(cluster)),
     ...raised.filter(finding => !isFirst(finding)),
     ...membership(cluster),
     ...each(state.loadBalancers, unreachableHost),

@@ -31,6 +31,9 @@ const FORMER_DEAD_ENDS: Disaster['events'][] = [
   [['unmounted disk', 1, 2], ['empty disk', 3]],
   [['backup', 3], ['clock ahead', 3], ['backup', 1], ['stopped', 1, 2], ['backup', 3], ['set back', 1, 3]],
   [['backup', 3], ['unmounted disk', 1], ['backup', 3], ['set back', 1, 2, 3]],
+  [['backup', 3], ['isolated', 1], ['set back', 1, 2, 3]],
+  [['backup', 3], ['set back', 1, 2, 3], ['gone', 1]],
+  [['backup', 3], ['set back', 1, 2, 3], ['hung disk', 2]],
 ]
 
 // biome-ignore format: one disaster on each line
