@@ -1,17 +1,15 @@
 import type { Event } from '../../../lib/output/events.ts'
-import { compareVersions } from '../../../runbooks/etcd/inventory/releases.ts'
-import { type Release, releasesAtHand } from '../../lab/releases.ts'
+import { publish as updateMirror } from '../../lab/mirror.ts'
+import { newestPatch, type Release, release } from '../../lab/releases.ts'
+import { existing } from '../../lab/state.ts'
 import type { Testbed } from '../testbed.ts'
 import { archiveOf, nextPatch, publish, saying, withdraw } from './downloads.ts'
 import type { Nemesis, Struck } from './nemesis.ts'
 
 const ALL = { book: 'all', flags: ['--yes', '--wait', '2m'] }
 
-/** The newest available patch release of the lab's minor version. */
-const newest = async (): Promise<Release> => {
-  const patches = (await releasesAtHand()).filter(({ version }) => version.startsWith('3.5.'))
-  return patches.sort((a, b) => compareVersions(a.version, b.version)).at(-1)!
-}
+/** The newest patch release after the lab's 3.5.16. */
+const newest = (): Promise<Release> => newestPatch('3.5.17').then(release)
 
 /** The first member has passed its health check. */
 const firstDone = (event: Event): boolean =>
@@ -20,6 +18,7 @@ const firstDone = (event: Event): boolean =>
 /** The inventory asks for another patch release. */
 const ask = async (testbed: Testbed): Promise<void> => {
   const { version, sha256 } = await newest()
+  await updateMirror(existing(testbed.lab.name))
   testbed.inventory(text =>
     text.replace(/version: .*/, `version: ${version}`).replace(/sha256: .*/, `sha256: { amd64: ${sha256} }`),
   )
