@@ -22,6 +22,8 @@ export type Overrides = {
   list?: ReturnType<typeof entry>[] | false
   /** IDs of the connected peers. */
   links?: number[]
+  /** The member ID. The default is the number in the host's name. */
+  id?: string
   /** The output of `endpoint health`. */
   health?: string
   texts?: Record<string, string>
@@ -108,7 +110,7 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
     haproxy_backends: 'etcd1 UP\netcd2 UP\netcd3 UP',
     auth_state: 'on',
     users_and_roles: 'complete',
-    ...etcdOutputs(host.name.slice(-1), own),
+    ...etcdOutputs(own.id ?? host.name.slice(-1), own),
     ...own.outputs,
     'for file in *.db': '',
   }

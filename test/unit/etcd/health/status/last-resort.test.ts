@@ -93,6 +93,15 @@ test('a stopped majority is a choice next to a member that was restored by hand'
   assert.match(first!, /must choose.*etcd2, etcd3 \(not running.*--keep etcd1\n.*--keep etcd2,etcd3$/s)
 })
 
+test('a majority that counts a copy of another member is kept by a restore, because --replace refuses it', async () => {
+  const [first] = await urgent({
+    etcd1: { status: { clusterId: '8' }, id: '9', outputs: { current_revision: '5' } },
+    etcd2: { status: { leaderId: '2' } },
+    etcd3: { status: { leaderId: '2' }, id: '1' },
+  })
+  assert.match(first!, /must choose.*--keep etcd2,etcd3/s)
+})
+
 test('a member that was removed by hand needs no choice', async () => {
   assert.doesNotMatch((await urgent({ etcd3: stopped(9, 7) })).join(), /must choose/)
 })
