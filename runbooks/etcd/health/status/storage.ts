@@ -184,11 +184,15 @@ export function* clusterSetBack({ state, backupsAhead }: ClusterReading): Findin
     const files = ahead.flatMap(one => (one.member === host ? one.manifest.file.replace(/db$/, '*') : []))
     return onHost(host, `cd ${directory} && mkdir -p set-back && mv -t set-back ${files.join(' ')}`)
   }
+  const unread = state.members.filter(one => one.unreachable || (one.hasData && !one.status))
   yield fail(
     'cluster-set-back',
     `The cluster was set back in time. You must choose which data to keep: a backup on ${member.name} (revision ${manifest.revision}), or the cluster (revision ${leader(state)!.status!.revision})`,
     [
-      'To keep the data of the backup, and lose the writes since the cluster was set back:',
+      'Stop the clients first: new writes hide this finding.',
+      unread.length > 0 &&
+        `${names(unread)} may have newer data than both. Before a start or a choice, see “Members were set back in time” in docs/restore.md.`,
+      'To keep the data of the backup, and lose all writes after that backup:',
       runbookCommand('09-restore', '--snapshot', manifest.file),
       'To keep the current data, move the backups with a higher revision away:',
       [...new Set(ahead.map(({ member }) => member))].map(moveAway),

@@ -177,7 +177,7 @@ test('without a leader, the first advice is to wait, and all members share it', 
   assert.equal(third!.split('→')[1], first!.split('→')[1])
 })
 
-test('a cluster that was set back comes before the start of a member', async () => {
+test('a cluster that was set back comes before the start of a member, which may have newer data', async () => {
   const outputs = { '.json': JSON.stringify(manifestAt('08:00', { clusterId: '7', revision: 99 })) }
   const honest = answerer(demo.members[0]!) as (query: string) => unknown
   const etcd1 = {
@@ -186,6 +186,14 @@ test('a cluster that was set back comes before the start of a member', async () 
       'get health': '{"header":{"revision":42}}',
     },
   }
-  const kinds = (await statusWith({ etcd1, etcd3: { ...DOWN, outputs } })).findings.map(({ kind }) => kind)
-  assert.deepEqual(kinds.slice(0, 2), ['cluster-set-back', 'member-down'])
+  const [first, second] = (await statusWith({ etcd1, etcd3: { ...DOWN, outputs } })).findings
+  assert.deepEqual([first!.kind, second!.kind], ['cluster-set-back', 'member-down'])
+  assert.match(adviceText(first!.next), /^Stop the clients.*\netcd3 may have newer data.*--snapshot/s)
+
+  const adviceWith = async (etcd2: Hosts[string]) => {
+    const { findings } = await statusWith({ etcd1, etcd2, etcd3: { outputs } })
+    return adviceText(findings.find(({ kind }) => kind === 'cluster-set-back')!.next)
+  }
+  assert.match(await adviceWith(NO_SSH), /etcd2 may have newer data/)
+  assert.doesNotMatch(await adviceWith({}), /newer data/)
 })
