@@ -60,6 +60,8 @@ export const readEverywhere = async (
   const until = performance.now() + patience
   const finals: FinalRead[] = []
   const silent: string[] = []
+  // The clients reload the inventory only if all endpoints fail, so they can miss a replaced member.
+  await around.look()
   for (const member of around.members)
     try {
       finals.push(
