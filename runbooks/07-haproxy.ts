@@ -30,6 +30,7 @@ import { standbyFirst } from './etcd/network/virtual-ip.ts'
 import { readProvidedCertificates } from './etcd/pki/provided.ts'
 import {
   checkLoadBalancers,
+  endOldWorkers,
   testLoadBalancers,
   waitForMajorityOfBackends,
 } from './tasks/07-haproxy/checks.ts'
@@ -45,7 +46,7 @@ export default runbook(
     targetHosts: 'loadBalancers',
     examples: [
       'zx runbooks/07-haproxy.ts --dry-run  # show what would change',
-      'zx runbooks/07-haproxy.ts            # apply it; open connections continue',
+      'zx runbooks/07-haproxy.ts            # apply it; clients reconnect once',
       "curl -s 'http://127.0.0.1:8404/;csv'  # on a load balancer: member states",
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
@@ -81,6 +82,7 @@ export async function setUpLoadBalancers(run: Run) {
   // A rolling restart of etcd drains each member in HAProxy. A killed run may have left a member drained.
   await endDrains(run)
   await waitForMajorityOfBackends(run, hosts)
+  await endOldWorkers(run, hosts)
 
   // 2. Set up the virtual IP, or remove it. The commands are in tasks/07-haproxy/keepalived.ts.
   if (cluster.virtualAddress) await setUpKeepalived(run, hosts, cluster.virtualAddress.address)
@@ -111,13 +113,14 @@ export async function haproxySettings(host: Host) {
   ]
 }
 
-/** How `rolling` applies a change. After a reload, open connections stay with the old worker until they close. */
+/** How `rolling` applies a change. */
 export const haproxyService: Service = {
   verb: 'Reload HAProxy on',
   unit: 'haproxy.service',
   files: [paths.haproxyConfig, paths.keepalivedCheckScript, paths.haproxyDropIn],
   isRunning: runsHaproxy,
   order: standbyFirst,
+  harm: () => notice('10 s after a reload, HAProxy closes its old connections. Clients then reconnect'),
   // The shell functions are in etcd/network/haproxy.sh and lib/resources/wait.sh.
   restart: () => sh`
     save_worker_pids haproxy.service

@@ -146,10 +146,30 @@ workers() { on lb1 pgrep -u haproxy haproxy; }
 # renewed WORKERS: a new worker has replaced these workers
 renewed() { [ "$(workers | wc -l)" = 1 ] && ! grep -qxf <(workers) <<<"$1"; }
 
-@test "HAProxy reloads in its sandbox, and the old worker exits" {
+# A watch that stays open, as long as HAProxy lets it.
+start_watch() {
+  on etcd1 systemd-run -q --collect --unit watch /opt/etcd/bin/etcdctls --endpoints=https://lb1:2379 watch /never
+  eventually 10 on lb1 sh -c "ss -Htn state established 'sport = :2379' | grep -q ."
+}
+
+@test "H7: HAProxy reloads in its sandbox, and the old worker exits although it has a client" {
+  start_watch
   before=$(workers)
   on lb1 systemctl reload haproxy
-  eventually 10 renewed "$before"
+  eventually 60 renewed "$before"
+  on etcd1 systemctl stop watch
+}
+
+# bats test_tags=thorough
+@test "H7: 07-haproxy ends the workers that started without a limit" {
+  on lb1 sh -c 'sed -i /hard-stop-after/d /etc/haproxy/haproxy.cfg && systemctl restart haproxy'
+  start_watch
+  before=$(workers)
+  run -0 runbook 07-haproxy
+  [[ $output == *'Clients then reconnect'*'Move the clients of lb1'* ]]
+  renewed "$before"
+  on etcd1 systemctl stop watch
+  unchanged 07-haproxy
 }
 
 # bats test_tags=thorough

@@ -65,6 +65,22 @@ haproxy_workers() { # UNIT: the listening children of the master. Any user can g
     xargs -r grep -lsx "PPid:.$(systemctl show -p MainPID --value "$1")" || :
 }
 
+worker_ages() { # UNIT: prints the PID and the age in seconds of each worker. The first is the current worker
+  master=$(systemctl show -p MainPID --value "$1")
+  # Field 22 is the start time, in 1/100 s (proc_pid_stat(5)). A container can have its own /proc/uptime.
+  # shellcheck disable=SC2046 # paths without spaces
+  cat /proc/self/stat $(grep -lsx "PPid:.$master" /proc/[0-9]*/status | sed 's/status$/stat/') 2>/dev/null |
+    awk 'NR == 1 { now = $22 } $2 == "(haproxy)" && $4 > 0 { print $1, (now - $22) / 100 }' | sort -nk 2
+}
+
+# Shown as: kill the old workers of $1
+kill_old_workers() { # UNIT
+  worker_ages "$1" | awk 'NR > 1 { print $1 }' | while read -r pid; do kill "$pid" || :; done
+  retry 20 "an old worker of $1 does not exit" has_one_worker "$1"
+}
+
+has_one_worker() { [ "$(worker_ages "$1" | wc -l)" -le 1 ]; }
+
 haproxy_failed() { # UNIT
   journalctl -q "_SYSTEMD_UNIT=$1" --since="@$reloaded_at" -o cat --no-pager 2>/dev/null | grep ALERT | tail -n 2 >&2 || :
   if systemctl -q is-active "$1"; then die "$1 did not load its configuration. The old process still serves"; fi

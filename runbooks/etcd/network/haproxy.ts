@@ -84,3 +84,12 @@ export const backendsDown = async (host: Host) => {
 /** Whether HAProxy runs, managed or not. */
 export const runsHaproxy = async (host: Host): Promise<boolean> =>
   (await host.unit(haproxyUnit)).ActiveState === 'active'
+
+/** `hard-stop-after` in haproxy.cfg, and time to exit. */
+const OLD_WORKER_SECONDS = 12
+
+/** A worker from before the last reload is `ending` until its limit. One that started without a limit then `stays`. */
+export const oldWorkers = async (host: Host): Promise<'ending' | 'stays' | undefined> => {
+  const [current = '', old] = linesOf(await host.output(sh`worker_ages ${haproxyUnit}`))
+  if (old) return Number(current.split(' ')[1]) > OLD_WORKER_SECONDS ? 'stays' : 'ending'
+}

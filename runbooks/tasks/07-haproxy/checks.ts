@@ -24,9 +24,9 @@ import { url } from '../../etcd/inventory/formats.ts'
 import { backupService, haproxyConfig, keepalivedConfig, pair } from '../../etcd/inventory/paths.ts'
 import { closedPorts } from '../../etcd/network/closed-ports.ts'
 import { installedRules } from '../../etcd/network/firewall/in-use.ts'
-import { backendsDown, configuredPort, hasHaproxy } from '../../etcd/network/haproxy.ts'
+import { backendsDown, configuredPort, hasHaproxy, oldWorkers } from '../../etcd/network/haproxy.ts'
 import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
-import { virtualIpInUse, virtualIpNotOnOneHost } from '../../etcd/network/virtual-ip.ts'
+import { standbyFirst, virtualIpInUse, virtualIpNotOnOneHost } from '../../etcd/network/virtual-ip.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 
 /** A new load balancer opens a port to the cluster. But a machine that gets a new member may also get its HAProxy. */
@@ -92,6 +92,21 @@ export function retryDuringStartup({ cluster, options }: Run, problems: () => Pr
 export async function waitForMajorityOfBackends(run: Run, hosts: Host[]) {
   const problems = retryDuringStartup(run, () => hosts.map(backendsDown))
   await run.check('Check that HAProxy sees a majority of members', problems)
+}
+
+/** A worker that started without `hard-stop-after` keeps its clients for ever. Only a wait shows which worker that is. */
+export async function endOldWorkers(run: Run, hosts: Host[]) {
+  const isEnding = async (host: Host) =>
+    (await oldWorkers(host)) === 'ending' &&
+    failed(`The old HAProxy worker on ${host.name} still has clients`)
+  await retryDuringStartup(run, () => hosts.map(isEnding))
+  const affected = await hostsWhere(hosts, async host => (await oldWorkers(host)) === 'stays')
+  for (const host of await standbyFirst(affected))
+    await run.change(
+      `Move the clients of ${host.name} to its current HAProxy worker`,
+      [host],
+      () => host.change`kill_old_workers haproxy.service`,
+    )
 }
 
 /** A member acts as the client, because it has a certificate. Without a serving member there is nothing to test. */

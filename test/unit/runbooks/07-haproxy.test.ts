@@ -199,3 +199,35 @@ test('a new load balancer does not start before its firewall', async () => {
   await assert.rejects(w.run(haproxy, [], inventory('firewall: nftables')), refusal)
   assert.deepEqual(w.log, [])
 })
+
+test('old workers that have outlived their limit end, on the holder of the virtual IP last', async () => {
+  const workers = '30 13.5\n20 86400'
+  const w = hosts({
+    ...holdsVirtualIp('lb1'),
+    'lb1 unit keepalived': { ActiveState: 'active', UnitFileState: 'enabled' },
+    'lb1 output worker_ages': workers,
+    'lb2 output worker_ages': workers,
+  })
+  await w.run(haproxy)
+  w.log.length = 0
+  await w.run(haproxy)
+  assert.deepEqual(
+    w.log.filter(line => line.includes('kill')),
+    ['lb2: kill_old_workers haproxy.service', 'lb1: kill_old_workers haproxy.service'],
+  )
+})
+
+test('an old worker gets its 10 s, and is killed only if it stays', async () => {
+  for (const [last, changes] of [
+    ['30 10.1', 0],
+    ['30 13\n20 86400', 1],
+  ] as const) {
+    let moments = ['']
+    const w = hosts({ 'lb1 output worker_ages': () => (moments.length > 1 ? moments.shift() : moments[0]) })
+    await w.run(haproxy)
+    moments = ['30 9.9\n20 86400']
+    assert.equal(await w.run(haproxy, ['--dry-run']), 0)
+    moments = ['30 1\n20 86400', '30 5\n20 86400', '30 9.9\n20 86400', last]
+    assert.equal(await w.run(haproxy), changes)
+  }
+})

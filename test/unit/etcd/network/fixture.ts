@@ -56,6 +56,7 @@ export const holdsVirtualIp = (name: string) => ({
 const NO_EFFECT = [
   ...['systemctl reload', 'systemctl reload-or-restart', 'systemd-run', 'sh', 'cp', 'haproxy_command'],
   ...['wait_for_new_worker', 'wait_ready', 'until_vrrp_settles', 'require_not_rolled_back'],
+  'kill_old_workers',
 ]
 
 const SERVICES: Model = {
