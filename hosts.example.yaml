@@ -181,7 +181,8 @@ clusters:
       port: 2379
       # Algorithm that chooses the member for a new connection: roundrobin or leastconn.
       balance: roundrobin
-      # Port of the statistics page, on loopback only. 0 disables the page.
+      # Port of the statistics page on loopback, and of the metrics for `monitoring.from`. 0
+      # disables both.
       statsPort: 8404
       # Timeout for idle connections. Keep it long, because watches are often idle.
       timeoutSeconds: 3600
@@ -238,9 +239,8 @@ clusters:
 
     # Prometheus metrics. See 15-monitoring.
     monitoring:
-      # Addresses and networks of your Prometheus servers. etcd then also serves metrics on each
-      # member’s `address`. Needs `firewall: nftables` or ufw. Default: metrics are on loopback
-      # only.
+      # Addresses and networks of your Prometheus servers. etcd and HAProxy then serve metrics to
+      # them. Needs `firewall: nftables` or ufw. Default: metrics are on loopback only.
       #from: [ 10.0.0.5 ]
       # Textfile directory of node_exporter. If it exists, the backup service writes metrics about
       # backups and certificates there.

@@ -22,7 +22,7 @@ import { template } from './etcd/config/template.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains } from './etcd/network/drain.ts'
-import { backendsDown, runsHaproxy } from './etcd/network/haproxy.ts'
+import { backendsDown, reloadIfFilesChanged, runsHaproxy } from './etcd/network/haproxy.ts'
 import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
 import { confirmChangedEndpoint } from './etcd/network/old-endpoints.ts'
 import { haproxyLosses } from './etcd/network/other-services.ts'
@@ -110,6 +110,7 @@ export async function haproxySettings(host: Host) {
       fromPackage: 'haproxy', // the package's example file may be replaced
       lossesOf: haproxyLosses, // the run asks before it removes a listener
     }),
+    reloadIfFilesChanged, // such as a new certificate from 05-pki.ts
   ]
 }
 

@@ -65,12 +65,35 @@ haproxy_does() { on lb1 curl -s --unix-socket /run/haproxy/admin.sock "gopher://
   shorten_on etcd2 /etc/etcd/ssl/peer/tls.crt peer $TEN_DAYS
   shorten_on etcd3 /etc/etcd/ssl/client/tls.crt client $TEN_DAYS
   shorten_on lb1 /etc/haproxy/etcd/check/tls.crt client $TEN_DAYS
+  on lb1 sh -ec 'cd /etc/haproxy/etcd/check; pem=$(cat tls.crt; sed -n "/BEGIN .*KEY/,\$p" tls.pem); echo "$pem" >tls.pem; systemctl reload haproxy'
   reports 'certificate on '{etcd1,etcd2,etcd3,lb1}' expires in 10 days'
   advised 05-pki
+  haproxy_does 'show ssl cert /etc/haproxy/etcd/check/tls.pem' | grep -F "$(certificate lb1 /etc/haproxy/etcd/check/tls.pem -fingerprint -sha1 | sed 's/.*=//; s/://g')"
+  unchanged 07-haproxy
   on lb1 cp -p /etc/haproxy/etcd/client-ca.crt /root
   shorten_on lb1 /etc/haproxy/etcd/client-ca.crt client $TEN_DAYS
   reports '! The client CA on lb1 expires in 10 days'
   on lb1 cp -p /root/client-ca.crt /etc/haproxy/etcd
+  reports '! HAProxy on lb1 has not loaded the current /etc/haproxy/etcd/client-ca.crt'
+  advised 07-haproxy
+}
+
+@test "H7: the virtual IP does not answer other hosts" {
+  on lb1 nft "add table ip own; add chain ip own input { type filter hook input priority 0; }; add rule ip own input ip daddr $VIRTUAL iifname != lo drop"
+  reports "✗ Clients get no answer at the virtual IP, $VIRTUAL:2379" 'Clients cannot connect to the virtual IP'
+  follow 'ssh.*nft' | grep "daddr $VIRTUAL"
+  on lb1 nft delete table ip own
+}
+
+@test "HAProxy runs with an older configuration than its file, and keeps an old worker" {
+  on lb1 sh -ec 'cd /etc/haproxy; cp -p haproxy.cfg /root; sed -i /hard-stop-after/d haproxy.cfg; systemctl restart haproxy; sleep 1; cp -p /root/haproxy.cfg .'
+  reports '! HAProxy on lb1 has not loaded the current /etc/haproxy/haproxy.cfg'
+  on etcd1 systemd-run -q --collect --unit watch /opt/etcd/bin/etcdctls --endpoints="https://$VIRTUAL:2379" watch /never
+  eventually 10 on lb1 sh -c "ss -Htn state established 'sport = :2379' | grep -q ."
+  on lb1 systemctl reload haproxy
+  eventually 30 reports '! HAProxy on lb1 has an old worker'
+  advised 07-haproxy
+  on etcd1 systemctl stop watch
 }
 
 @test "the certificate of a client has expired, and then its replaced certificate" {
@@ -131,4 +154,15 @@ haproxy_does() { on lb1 curl -s --unix-socket /run/haproxy/admin.sock "gopher://
     '! The last backup on etcd2 failed' '! The last copy to restic failed on etcd3'
   advised 08-backup
   for member in etcd2 etcd3; do advised 08-backup --now --limit $member; done
+}
+
+@test "ufw is enabled later on the load balancer, with only ssh allowed" {
+  sed -i "s/^    firewall: nftables/    firewall: { tool: nftables, clients: [${VIRTUAL%.*}.1] }/" "$INVENTORY"
+  runbook all --yes --confirm-cluster "$LAB"
+  on lb1 sh -ec 'apt-get -qq update; DEBIAN_FRONTEND=noninteractive apt-get -qq install -y ufw; ufw allow ssh; ufw --force enable' >/dev/null
+  reports 'ufw is on' 'replace nftables with ufw in the inventory' 'Clients cannot connect'
+  sed -i s/nftables/ufw/ "$INVENTORY"
+  advised all --confirm-cluster "$LAB"
+  timeout 2 bash -c ": </dev/tcp/$VIRTUAL/2379"
+  run ! on lb1 sh -c 'ufw show added | grep "allow 2379"'
 }

@@ -32,7 +32,6 @@ const unserialled = (text: string): string =>
   text
     .replace(/(^|\/)(\.(?:server|peer|client|check))-[0-9a-f]+/g, '$1$2-SERIAL')
     .replace(/(etcd (?:client|peer) CA) [0-9a-f]{8}/g, '$1 NUMBER')
-    .replace(/(health checks have the sha256) [0-9a-f]{64}/g, '$1 SUM')
     .replace(/("(?:again|sha256)":)"[^"]*"/g, '$1SNAPSHOT')
     .replace(/("(?:bump|revision)":)\d+/g, '$1REVISIONS')
     .replace(/\d{8}T\d{6}Z/g, 'TIME')

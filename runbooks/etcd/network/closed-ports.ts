@@ -1,11 +1,14 @@
 import { isIP } from 'node:net'
-import type { Advice } from '../../../lib/errors/advice.ts'
+import { type Advice, allProblems, runbookCommand } from '../../../lib/errors/problem.ts'
 import { listeners } from '../../../lib/resources/network.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { compare } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { bracket } from '../inventory/formats.ts'
+import { firewallSettings, otherFirewalls } from './firewall/firewall.ts'
+import { installedRules } from './firewall/in-use.ts'
 
 /** Ports of the host `to` that the member `from` cannot connect to. `next` opens them. */
 export type ClosedPorts = { from: Host; to: Host; ports: number[]; next: Advice }
@@ -48,9 +51,19 @@ export const closedPorts = async (from: Host, hosts: Host[]): Promise<ClosedPort
 
 /** firewall-cmd takes only one kind of rule in a call. A reload would drop the host's runtime rules. */
 const howToOpen = async (host: Host, ports: number[]): Promise<Advice> => {
+  const { tool } = host.cluster.firewall
+  if (tool !== 'off' && !host.unreachable && (await installedRules(host))) {
+    const [other] = await allProblems(otherFirewalls(host))
+    if (other) return [`${other.message}:`, other.details.next]
+    if ((await compare(host, await firewallSettings(host, tool))).length)
+      return [
+        'its firewall rules differ from the inventory. If the inventory is current:',
+        runbookCommand('00-preflight'),
+      ]
+  }
   if (host.unreachable || !(await host.output('firewall-cmd --state')))
     return [
-      'check the route. Then allow the members in these rules, and in the firewalls of your network:',
+      `check the route. Then allow the members${host.role === 'member' ? '' : ' and all clients'} in these rules, and in the firewalls of your network:`,
       onHost(host, 'nft list ruleset'),
     ]
   const rules = [ports.map(port => `--add-port=${port}/tcp`).join(' ')]

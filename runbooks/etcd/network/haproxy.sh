@@ -70,7 +70,16 @@ worker_ages() { # UNIT: prints the PID and the age in seconds of each worker. Th
   # Field 22 is the start time, in 1/100 s (proc_pid_stat(5)). A container can have its own /proc/uptime.
   # shellcheck disable=SC2046 # paths without spaces
   cat /proc/self/stat $(grep -lsx "PPid:.$master" /proc/[0-9]*/status | sed 's/status$/stat/') 2>/dev/null |
-    awk 'NR == 1 { now = $22 } $2 == "(haproxy)" && $4 > 0 { print $1, (now - $22) / 100 }' | sort -nk 2
+    awk 'NR == 1 { now = $22 } $2 == "(haproxy)" && $4 > 0 { printf "%s %.2f\n", $1, (now - $22) / 100 }' | sort -nk 2
+}
+
+newer_than_worker() { # UNIT PATH...: prints the paths that changed since the current worker started
+  age=$(worker_ages "$1" | awk 'NR == 1 { print $2 }')
+  [ "$age" ] || return 0
+  shift
+  # A restored file can have an old mtime. After a correction of the clock, a ctime can be in the future.
+  { date +%s.%N && stat -c '%.3Z %n' "$@"; } |
+    awk -v age="$age" 'NR == 1 { now = $1 } NR > 1 && $1 > now - age && $1 < now + 1 { print $2 }'
 }
 
 # Shown as: kill the old workers of $1
@@ -85,4 +94,12 @@ haproxy_failed() { # UNIT
   journalctl -q "_SYSTEMD_UNIT=$1" --since="@$reloaded_at" -o cat --no-pager 2>/dev/null | grep ALERT | tail -n 2 >&2 || :
   if systemctl -q is-active "$1"; then die "$1 did not load its configuration. The old process still serves"; fi
   die "$1 does not run: it did not load its configuration"
+}
+
+read_through() { # URL...: reads a key at all URLs at the same time. Prints each URL that fails, with its error
+  for url; do
+    { error=$(etcdctl_at "$url" get /etcd-runbooks/proof 2>&1) ||
+      printf '%s %s\n' "$url" "$(printf '%s\n' "$error" | sed -n 's/^{.*desc = //; s/\\*"}*//g; 1p' | cut -c -300)"; } &
+  done
+  wait
 }

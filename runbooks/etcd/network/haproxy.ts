@@ -1,11 +1,12 @@
 import { failed, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { isManaged, MANAGED } from '../../../lib/resources/files.ts'
 import { showLog } from '../../../lib/ssh/arguments.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
-import { haproxyConfig, haproxySocket, haproxyUnit } from '../inventory/paths.ts'
+import { balancerSsl, haproxyConfig, haproxySocket, haproxyUnit } from '../inventory/paths.ts'
 
 /** Whether the host has a managed haproxy.cfg. */
 export const hasHaproxy = (host: Host): Promise<boolean> => isManaged(host, haproxyConfig)
@@ -92,4 +93,25 @@ const OLD_WORKER_SECONDS = 12
 export const oldWorkers = async (host: Host): Promise<'ending' | 'stays' | undefined> => {
   const [current = '', old] = linesOf(await host.output(sh`worker_ages ${haproxyUnit}`))
   if (old) return Number(current.split(' ')[1]) > OLD_WORKER_SECONDS ? 'stays' : 'ending'
+}
+
+/** The files that changed after the running HAProxy had read them. In a dry run, also a planned certificate or CA. */
+export const unloadedFiles = async (host: Host): Promise<string[]> => {
+  const { ca, check, pairDirectory } = balancerSsl
+  const files = [haproxyConfig, ca, pairDirectory, check]
+  const { newer, config, runs } = await gather({
+    newer: host.output(sh`newer_than_worker ${haproxyUnit} ${files}`).then(linesOf),
+    config: host.text(haproxyConfig),
+    runs: runsHaproxy(host),
+  })
+  if (!runs || !config?.includes(MANAGED)) return []
+  if (host.wouldChange(`pair ${pairDirectory}`)) newer.push(pairDirectory)
+  if (host.wouldChange(`file ${ca}`)) newer.push(ca)
+  return files.filter(path => newer.includes(path) && (path === haproxyConfig || config.includes(path)))
+}
+
+/** A running HAProxy has loaded its configuration, its certificate and its CA. */
+export const reloadIfFilesChanged: Resource = async host => {
+  if (!(await unloadedFiles(host)).length) return
+  return { resource: `unit ${haproxyUnit}`, how: 'reload: it has not loaded its files yet', restarts: true }
 }

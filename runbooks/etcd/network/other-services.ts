@@ -11,7 +11,12 @@ import { managedVirtualIp } from './virtual-ip.ts'
 // What HAProxy and keepalived serve besides etcd. old-endpoints.ts asks about etcd's own port and virtual IP.
 
 const SECTIONS = ['frontend', 'listen', 'backend', 'peers', 'log-forward']
-const OWN = [/^clients \((\*|::):\d+\)$/, /^statistics \(127\.0\.0\.1:\d+\)$/, /^backend etcd$/]
+const OWN = [
+  /^clients \((\*|::):\d+\)$/,
+  /^statistics \(127\.0\.0\.1:\d+\)$/,
+  /^etcd-metrics \((\*|::):\d+\)$/,
+  /^backend etcd$/,
+]
 
 /** The listeners and backends in a haproxy.cfg that these runbooks did not write: `postgres (*:5000)`, `backend web`. */
 export function otherProxies(config = ''): string[] {

@@ -53,7 +53,7 @@ export const testOnMember: Service = {
   },
 }
 
-/** The running HAProxy loads the tested certificate later, in 07-haproxy. */
+/** The running HAProxy loads the tested certificate later, with a reload. */
 export const testOnLoadBalancer: Service = {
   ...common,
   unit: 'check-certificate',

@@ -13,19 +13,24 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Drift } from '../../../lib/steps/ensure.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { listedFew, names } from '../../../lib/util/text.ts'
 import { type ClusterState, inspect, type Member, serving } from '../../etcd/cluster/state.ts'
 import { refusal } from '../../etcd/health/preflight/findings.ts'
 import { oldPackages } from '../../etcd/health/preflight/packages.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
-import { url } from '../../etcd/inventory/formats.ts'
-import { backupService, haproxyConfig, keepalivedConfig, pair } from '../../etcd/inventory/paths.ts'
+import {
+  backupService,
+  balancerSsl,
+  haproxyConfig,
+  keepalivedConfig,
+  pair,
+} from '../../etcd/inventory/paths.ts'
+import { readErrors } from '../../etcd/network/client-reads.ts'
 import { closedPorts } from '../../etcd/network/closed-ports.ts'
 import { installedRules } from '../../etcd/network/firewall/in-use.ts'
 import { backendsDown, configuredPort, hasHaproxy, oldWorkers } from '../../etcd/network/haproxy.ts'
-import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
+import { checksUseTls } from '../../etcd/network/haproxy-config.ts'
 import { standbyFirst, virtualIpInUse, virtualIpNotOnOneHost } from '../../etcd/network/virtual-ip.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 
@@ -109,15 +114,12 @@ export async function endOldWorkers(run: Run, hosts: Host[]) {
     )
 }
 
-/** A member acts as the client, because it has a certificate. Without a serving member there is nothing to test. */
+/** Without a serving member there is nothing to test. */
 export async function readFails(cluster: Cluster, address: string) {
   const [client] = serving(await inspect(cluster))
   if (!client) return
-  const read = sh`etcdctl_at ${url('http', address, cluster.haproxy.port)} get /etcd-runbooks/proof`
-  const output = await client.output(
-    sh`error=$(${read} 2>&1) && echo served || printf '%s\n' "$error" | last_lines 3`,
-  )
-  if (output === 'served') return
+  const [output] = await readErrors(client, [{ address, port: cluster.haproxy.port }])
+  if (!output) return
   return failed(`Clients are not served at ${address}`, {
     output,
     state: 'the load balancers keep their configuration',
@@ -139,7 +141,8 @@ export async function servesNoClients(host: Host) {
 }
 
 async function missingCheckCertificate(host: Host, state: ClusterState) {
-  if (!checksUseTls(state) || (await checkCertificateHash(host))) return
+  const [ca, bundle] = await Promise.all([host.text(balancerSsl.ca), host.file(balancerSsl.check)])
+  if (!checksUseTls(state) || (ca && bundle?.size)) return
   return refused(`${host.name} has no certificate for health checks`, {
     kind: NOT_SET_UP,
     because: 'the members require a client certificate',

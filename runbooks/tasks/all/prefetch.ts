@@ -18,6 +18,7 @@ import { unownedCredentials } from '../../etcd/health/unowned-credentials.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { readDrains } from '../../etcd/network/drain.ts'
+import { oldWorkers, unloadedFiles } from '../../etcd/network/haproxy.ts'
 import { dropInValues } from '../../etcd/network/haproxy-config.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { serialsOf } from '../../etcd/pki/serial-record.ts'
@@ -34,6 +35,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
     ...hostsOf(cluster).flatMap(host => [readFiles(host), optionalSystemTrust(host), serialsOf(host)]),
     ...members.flatMap(host => [etcdUser(host), backupsOn(host), compare(host, revokeSerials([]))]),
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host), dropInValues(host)]),
+    ...loadBalancers.flatMap(host => [oldWorkers(host), unloadedFiles(host)]),
     ...hostsOf(cluster).map(host => needrestartOverride(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
     ...members.map(readCopyService),
     ...members.map(removalOfOldMetrics),

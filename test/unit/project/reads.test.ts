@@ -25,7 +25,7 @@ const READERS = [
   /systemctl (-q )?(cat|show|is-active|is-enabled|get-default)|systemd-analyze calendar|systemd-sysctl --cat-config/,
   /ip -o (addr show|neigh show|route get)|firewall-cmd --state|iptables -S|nft list|ufw show/,
   /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
-  /restic version$/,
+  /restic version$|date \+\S+$/,
   /setpriv( --\S+)+ (true|test)/,
   /dd(?!.* of=)/,
   /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url$)|unshare --\w+ true$/,

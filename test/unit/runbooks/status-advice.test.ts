@@ -100,7 +100,6 @@ const CASES: [kind: string, title: string, cause: (w: Secured, t: TestContext) =
 for (const [kind, title, cause] of CASES)
   test(`the advice of status removes ${kind}: ${title}`, async t => {
     const w = await freshCluster()
-    w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
     const given = await cause(w, t)
     await assertRepairs(
       w,

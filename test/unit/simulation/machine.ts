@@ -18,6 +18,8 @@ export type Machine = {
   whileDown?: Record<string, string>
   /** The etcd.yaml that etcd was started with. */
   loaded?: string
+  /** The texts of the files at HAProxy's last start or reload. */
+  inHaproxy?: [path: string, text?: string][]
   /** The version of the binary that etcd was started with. */
   version?: string
   /** Its URL in the member list. The default comes from the first inventory. */

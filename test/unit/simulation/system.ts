@@ -30,6 +30,15 @@ export const unitOn = (m: Machine, unit: string) => {
   }
 }
 
+/** HAProxy keeps its files in memory. */
+export const loadHaproxy = (m: Machine) => {
+  m.inHaproxy = [...m.files].flatMap(([path, { text }]) =>
+    path.startsWith('/etc/haproxy/') ? [[path, text]] : [],
+  )
+}
+export const changedSinceLoad = ({ files, inHaproxy = [] }: Machine) =>
+  inHaproxy.flatMap(([path, text]) => (files.get(path)?.text === text ? [] : path))
+
 /** Commands that change units, users and packages. */
 export const SYSTEM_COMMANDS: ShellFunctions = {
   'systemctl daemon-reload': () => {},

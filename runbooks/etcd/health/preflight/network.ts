@@ -1,5 +1,4 @@
 import { isIP, isIPv6 } from 'node:net'
-import type { Advice } from '../../../../lib/errors/advice.ts'
 import { notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
 import { addressesOf, interfaceWith, listeners, sourceTowards } from '../../../../lib/resources/network.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
@@ -9,8 +8,8 @@ import { sh } from '../../../../lib/steps/script.ts'
 import { linesOf, oneLine } from '../../../../lib/util/text.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { hostsOf, portsOf } from '../../inventory/cluster.ts'
-import { firewallDirectory } from '../../inventory/paths.ts'
 import { closedPorts } from '../../network/closed-ports.ts'
+import { otherFirewalls } from '../../network/firewall/firewall.ts'
 import { installedRules } from '../../network/firewall/in-use.ts'
 import { hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 
@@ -203,32 +202,6 @@ const portsInUse = (host: Host) =>
       ],
     })
   })
-
-/** A packet must pass every firewall. ufw does not count if these runbooks enabled it. */
-const otherFirewalls = async (host: Host) => {
-  const { tool } = host.cluster.firewall
-  if (tool === 'off') return
-  const active = await host.output(`! systemctl -q is-active firewalld || echo firewalld
-! grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || [ -e ${firewallDirectory}/.ufw-was-off ] || echo ufw
-grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || ! iptables -S INPUT | grep -qx -e '-P INPUT DROP' || echo iptables`)
-  if (tool === 'ufw' && linesOf(active).includes('iptables'))
-    return refused('it has its own iptables rules', {
-      because: 'enabling ufw would open ports that they block, such as ssh',
-      next: "set firewall: nftables in the inventory, and allow the cluster's ports in your rules",
-    })
-  const advice: Record<string, Advice> = {
-    ufw: 'set firewall: ufw in the inventory',
-    firewalld: [
-      'open the ports in firewalld and set firewall: off, or disable it:',
-      onHost(host, 'systemctl disable --now firewalld'),
-    ],
-  }
-  return Object.keys(advice)
-    .filter(other => other !== tool && linesOf(active).includes(other))
-    .map(other =>
-      refused(`${other} is on`, { because: `it can block ports that ${tool} allows`, next: advice[other] }),
-    )
-}
 
 /** A member that needs the release cannot connect to any download site. Only a warning: the download waits longer. */
 export const downloadProblem = async ({ cluster: { install }, isInstalled, output }: Member) => {

@@ -4,6 +4,7 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { count, listed } from '../../../../lib/util/text.ts'
 import { certificatesInSettings } from '../../cluster/lost-settings.ts'
 import type { Member } from '../../cluster/state.ts'
+import { balancerSsl } from '../../inventory/paths.ts'
 import { hasProvidedCertificates, isExternalCa } from '../../pki/ca.ts'
 import { daysLeft, inspectCertificate, readableCertificates } from '../../pki/certificate.ts'
 import { installedCertificates } from '../../pki/host-certificates.ts'
@@ -16,6 +17,8 @@ type Certificate = { name: string; pem: string; days?: number; isEarly?: boolean
 export type HostCertificates<One = Host> = { host: One; certificates: Certificate[] }
 
 const ROTATE = '12-rotate-certificates'
+/** The file that HAProxy loads, without its key. */
+const CHECK_PEM = `sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' ${balancerSsl.check}`
 
 const isCa = (name: string) => name.endsWith('CA')
 const kindOf = (name: string) => (name.startsWith('peer') ? 'peer' : 'client')
@@ -23,7 +26,7 @@ const kindOf = (name: string) => (name.startsWith('peer') ? 'peer' : 'client')
 /** The certificates of a host, and the CAs that it trusts. */
 export const readCertificates = async (host: Host, now: Date): Promise<Certificate[]> => {
   const { leaves, cas } = await gather({
-    leaves: installedCertificates(host),
+    leaves: host.role === 'member' ? installedCertificates(host) : gather({ check: host.output(CHECK_PEM) }),
     cas: gather(Object.fromEntries(caFilesOn(host).map(([kind, path]) => [`${kind} CA`, host.text(path)]))),
   })
   return Object.entries({ ...leaves, ...cas }).flatMap(([name, pem]) => {

@@ -107,6 +107,7 @@ const neededReads = (cluster: Cluster): Record<string, string[]> => ({
   'balancer-not-set-up': [paths.haproxyConfig],
   'balancer-down': [paths.haproxyUnit],
   'balancer-silent': ['haproxy_backends'],
+  'balancer-outdated': [paths.haproxyConfig, 'ip -o addr', 'getent'],
   'missing-file': [cluster.install.directory, paths.binary(cluster, 'etcd'), paths.balancerSsl.directory],
   'keepalived-down': [paths.keepalivedUnit],
   'virtual-address-not-set-up': [paths.keepalivedConfig],

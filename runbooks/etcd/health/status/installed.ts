@@ -1,10 +1,10 @@
-import { runbookCommand } from '../../../../lib/errors/problem.ts'
+import { allProblems, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { isManaged, UNITS } from '../../../../lib/resources/files.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { type Host, reachable } from '../../../../lib/steps/host.ts'
 import { type ClusterState, serving } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
-import { loadedRules } from '../../network/firewall/firewall.ts'
+import { loadedRules, otherFirewalls } from '../../network/firewall/firewall.ts'
 import { hasHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp } from '../../network/virtual-ip.ts'
 import { fail, warn } from '../finding.ts'
@@ -36,6 +36,14 @@ const checksOf = (host: Host) => {
       `The firewall rules on ${name} are not loaded, or were changed`,
       runbookCommand('00-preflight'),
     )
+  // The members may get through a second firewall that blocks the clients.
+  const secondFirewall = async () => {
+    const [other] = await allProblems(otherFirewalls(host))
+    return (
+      other &&
+      warn('other-firewall', `${name}: ${other.message}: ${other.details.because}`, other.details.next)
+    )
+  }
 
   const firewall =
     cluster.firewall.tool === 'off'
@@ -44,6 +52,7 @@ const checksOf = (host: Host) => {
           unit(paths.firewallUnit, true, '00-preflight'),
           file(paths.firewallProgram(cluster), '00-preflight', paths.firewallUnitFile),
           rules(),
+          secondFirewall(),
         ]
   return host.role === 'member'
     ? [

@@ -3,11 +3,22 @@ import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
 import { hasNewPeerAddress, listEntry, unlistedMembers } from '../../cluster/member-list.ts'
-import { type Findings, fail, warn } from '../finding.ts'
+import { bracket } from '../../inventory/formats.ts'
+import { type Findings, fail, refusesLogin, unreachableHost, warn } from '../finding.ts'
 import type { ClusterReading, LoadBalancerReading } from './read.ts'
+import type { Finding } from './table.ts'
 
 const SET_UP = runbookCommand('07-haproxy')
 const restart = (host: Host, unit: string) => [showLog(host, unit), 'Fix the cause, then start it:', SET_UP]
+
+/** The login to a load balancer failed. */
+export function* unreachableLoadBalancer(host: Host): Findings {
+  const ifGone = !refusesLogin(host) && [
+    `If it is gone for good, give ${host.name} a new machine in the inventory, or remove it there. Then run:`,
+    runbookCommand('all'),
+  ]
+  for (const finding of unreachableHost(host)) yield { ...finding, next: [finding.next, ifGone] }
+}
 
 /** HAProxy must run, and keepalived must be ready to take over the virtual IP. */
 export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
@@ -53,9 +64,9 @@ const updateServers = ({ state, move }: ClusterReading): Advice => {
   return ['If it is current, update HAProxy:', SET_UP]
 }
 
-/** HAProxy must have every serving member at its address, and no server that the inventory lacks. */
-export function* otherServers(balancer: LoadBalancerReading, cluster: ClusterReading): Findings {
-  const { host, name, isConfigured, runsHaproxy, servers, backends } = balancer
+/** HAProxy must have exactly the members of the inventory, must run with its current files, and must have no old worker. */
+export function* outdatedHaproxy(balancer: LoadBalancerReading, cluster: ClusterReading): Findings {
+  const { name, isConfigured, runsHaproxy, servers, unloadedFiles, oldWorkers, hasOtherConfig } = balancer
   if (!isConfigured || !runsHaproxy) return
   const serving = cluster.members.filter(({ isVoting }) => isVoting).map(member => member.host)
   const isListed = (server: string) => cluster.state.members.some(member => member.name === server)
@@ -69,18 +80,15 @@ export function* otherServers(balancer: LoadBalancerReading, cluster: ClusterRea
     }),
     ...(unlisted.length ? [`has ${listed(unlisted)}, which the inventory does not list`] : []),
   ]
-  const running = [...backends.keys()]
-  if (differences.length)
-    yield fail('balancer-members', `HAProxy on ${name} ${listed(differences)}`, [
-      'your inventory may be old. Update it first, for example with git pull, and run status again.',
-      updateServers(cluster),
-    ])
-  else if (running.length && running.toSorted().join() !== [...servers.keys()].sort().join())
-    yield fail(
-      'balancer-members',
-      `HAProxy on ${name} runs with ${listed(running)}, and has not loaded its configuration`,
-      [onHost(host, 'systemctl reload haproxy')],
-    )
+  const next = [
+    'your inventory may be old. Update it first, for example with git pull, and run status again.',
+    updateServers(cluster),
+  ]
+  const outdated = (fault: string) => warn('balancer-outdated', `HAProxy on ${name} ${fault}`, next)
+  if (differences.length) yield fail('balancer-members', `HAProxy on ${name} ${listed(differences)}`, next)
+  else if (oldWorkers === 'stays') yield outdated('has an old worker, whose clients cannot fail over')
+  else if (unloadedFiles.length) yield outdated(`has not loaded the current ${unloadedFiles.at(-1)}`)
+  else if (hasOtherConfig) yield outdated('has another configuration than the runbooks would write')
 }
 
 /** HAProxy also uses a member before its first check. */
@@ -119,4 +127,27 @@ export function* unusedMembers(balancer: LoadBalancerReading, { members }: Clust
 export function* virtualIpHolders({ virtualIpProblem: problem }: ClusterReading): Findings {
   if (problem)
     yield fail('virtual-address', `${problem.message}: ${problem.details.because}`, problem.details.next)
+}
+
+/** Clients must get through. A load balancer that has an urgent finding among the `known` ones needs no second finding. */
+export function* unansweredReads({ clientReads, loadBalancers }: ClusterReading, known: Finding[]): Findings {
+  for (const { name, address, port, error } of clientReads) {
+    const { host } = loadBalancers.find(one => (name ? one.name === name : one.holdsVirtualIp)) ?? {}
+    const isExplained = known.some(
+      one =>
+        one.level === 'fail' && (one.kind === 'virtual-address' ? !name : one.host === (name ?? host?.name)),
+    )
+    if (!error || isExplained) continue
+    const message = `Clients get no answer at ${name ?? 'the virtual IP'}, ${bracket(address)}:${port}: ${error}`
+    const causes = host && [
+      !name && 'check that no other machine has this address.',
+      `Every firewall must allow the members and all clients on port ${port}. Read the rules and the log:`,
+      onHost(host, 'nft list ruleset'),
+      showLog(host, 'haproxy'),
+    ]
+    yield {
+      ...fail('no-answer', message, causes ?? 'bring one load balancer back'),
+      ...(name && { host: name }),
+    }
+  }
 }

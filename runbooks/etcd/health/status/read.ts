@@ -22,7 +22,16 @@ import { unmanagedEtcd } from '../../cluster/other-etcd.ts'
 import { type ClusterState, inspect, leader, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
-import { backends, configuredServers, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
+import { readAsClient } from '../../network/client-reads.ts'
+import {
+  backends,
+  configuredServers,
+  hasHaproxy,
+  oldWorkers,
+  runsHaproxy,
+  unloadedFiles,
+} from '../../network/haproxy.ts'
+import { differsFromTemplate } from '../../network/haproxy-config.ts'
 import { configuredVirtualIp, holdsVirtualIp, virtualIpNotOnOneHost } from '../../network/virtual-ip.ts'
 import { outdatedCopyOfPki } from '../../pki/old-directory.ts'
 import { differentData } from '../data-choice.ts'
@@ -127,6 +136,10 @@ const readLoadBalancer = (host: Host, { members }: ClusterState, now: Date) =>
     ),
     hasSocketClient: host.output('socket_client'),
     servers: configuredServers(host),
+    unloadedFiles: unloadedFiles(host),
+    oldWorkers: oldWorkers(host),
+    // The template depends on the version and the TLS phase of each member.
+    hasOtherConfig: members.every(({ status }) => status) && differsFromTemplate(host),
     keepalived: host.unit('keepalived.service'),
     virtualIp: configuredVirtualIp(host),
     holdsVirtualIp: holdsVirtualIp(host),
@@ -160,6 +173,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     unowned: unownedCredentials(cluster),
     backupPeriod: schedulePeriod(state.members),
     closedPorts: portFindings(state),
+    clientReads: readAsClient(state),
     virtualIpProblem: state.virtualAddress && virtualIpNotOnOneHost(state),
   })
   // Every member reports all alarms of the cluster. The ID is 0 if etcd names no member.

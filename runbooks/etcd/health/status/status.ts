@@ -2,7 +2,7 @@ import { adviceLines, runbookCommand } from '../../../../lib/errors/advice.ts'
 import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
 import { inspect, serving } from '../../cluster/state.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
-import { type Findings, onEach, unreachableHost, warn } from '../finding.ts'
+import { type Findings, onEach, warn } from '../finding.ts'
 import { isServing, memberFindings, withLastResort } from '../members.ts'
 import { deletedCertificates, expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
@@ -17,7 +17,14 @@ import {
 } from './drift.ts'
 import { withDataChoice, withoutEffectsOfCopy, withoutEffectsOfFailure } from './effects.ts'
 import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
-import { loadBalancerHealth, otherServers, unusedMembers, virtualIpHolders } from './load-balancers.ts'
+import {
+  loadBalancerHealth,
+  outdatedHaproxy,
+  unansweredReads,
+  unreachableLoadBalancer,
+  unusedMembers,
+  virtualIpHolders,
+} from './load-balancers.ts'
 import type { ClusterReading } from './read.ts'
 import { loadBalancerRow, memberRow } from './rows.ts'
 import {
@@ -69,6 +76,14 @@ const findingsIn = (cluster: Reading): Finding[] => {
   // An edit of the inventory needs no quorum.
   const keepsAdvice = (finding: Finding) =>
     cluster.hasQuorum || (finding.level === 'fail' && first.includes(finding))
+  const betweenClientsAndMembers = [
+    ...each(state.loadBalancers, unreachableLoadBalancer),
+    ...each(loadBalancers, loadBalancerHealth),
+    ...each(loadBalancers, outdatedHaproxy),
+    ...cluster.closedPorts,
+    ...each(loadBalancers, unusedMembers),
+    ...virtualIpHolders(cluster),
+  ]
   const all = [
     ...failedReads(cluster),
     ...cluster.unlistedBackups,
@@ -81,12 +96,8 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...faults.toSpliced(firstDown < 0 ? faults.length : firstDown, 0, ...clusterSetBack(cluster)),
     ...raised.filter(finding => !isFirst(finding)),
     ...membership(cluster),
-    ...each(state.loadBalancers, unreachableHost),
-    ...each(loadBalancers, loadBalancerHealth),
-    ...each(loadBalancers, otherServers),
-    ...cluster.closedPorts,
-    ...each(loadBalancers, unusedMembers),
-    ...virtualIpHolders(cluster),
+    ...betweenClientsAndMembers,
+    ...unansweredReads(cluster, betweenClientsAndMembers),
     ...each([...members, ...loadBalancers], expiringCertificates),
     // An old pki/ lacks the renewals, and has its own finding.
     ...(cluster.outdatedPki ? [] : cluster.clients),

@@ -39,10 +39,15 @@ const availability = (cluster: ClusterReading): string => {
 
 /** The last line of a status. */
 export const summarize = (cluster: ClusterReading): string => {
-  const { loadBalancers } = cluster
+  const { loadBalancers, clientReads } = cluster
   const sentences = [availability(cluster)]
+  const virtualIp = clientReads.find(({ name }) => !name)
+  if (virtualIp?.error) sentences.unshift(`Clients cannot connect to the virtual IP ${virtualIp.address}`)
+  else if (clientReads[0] && clientReads.every(({ error }) => error))
+    sentences.unshift('Clients cannot connect through any load balancer')
   const [holder, second] = loadBalancers.filter(({ holdsVirtualIp }) => holdsVirtualIp)
-  if (holder && !second) sentences.push(`The virtual IP ${holder.virtualIp} is on ${holder.name}`)
+  if (holder && !second && !virtualIp?.error)
+    sentences.push(`The virtual IP ${holder.virtualIp} is on ${holder.name}`)
   if (cluster.hasAuth === false && !cluster.missingAuth)
     sentences.push('Authentication is off: every client has full access')
   return sentences.join('. ')

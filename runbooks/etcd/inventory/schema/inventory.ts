@@ -33,7 +33,8 @@ const haproxy = section({
     default: 'roundrobin',
   },
   statsPort: {
-    about: 'Port of the statistics page, on loopback only. 0 disables the page.',
+    about:
+      'Port of the statistics page on loopback, and of the metrics for `monitoring.from`. 0 disables both.',
     type: integer('a port or 0', 0, 65_535),
     default: 8404,
   },
@@ -139,7 +140,7 @@ const shortAccess = section({ ...access.keys, write: { ...access.keys.write, typ
 const monitoring = section({
   from: {
     about:
-      'Addresses and networks of your Prometheus servers. etcd then also serves metrics on each member’s `address`. Needs `firewall: nftables` or ufw. Default: metrics are on loopback only.',
+      'Addresses and networks of your Prometheus servers. etcd and HAProxy then serve metrics to them. Needs `firewall: nftables` or ufw. Default: metrics are on loopback only.',
     type: list(network),
     default: [],
     example: ['10.0.0.5'],

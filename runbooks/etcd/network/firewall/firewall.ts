@@ -1,11 +1,12 @@
-import { type Problems, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
+import { type Advice, type Problems, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { file, noFile } from '../../../../lib/resources/files.ts'
+import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { type Resource, withLosses } from '../../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
-import { names } from '../../../../lib/util/text.ts'
+import { linesOf, names } from '../../../../lib/util/text.ts'
 import { template } from '../../config/template.ts'
-import { firewallProgram, firewallRules } from '../../inventory/paths.ts'
+import { firewallDirectory, firewallProgram, firewallRules } from '../../inventory/paths.ts'
 import { hasOwnUfw, portsInUse } from './in-use.ts'
 import { firewallLosses } from './losses.ts'
 import { PRINT_SSH, sshPorts } from './open-ports.ts'
@@ -67,4 +68,30 @@ const withoutMetricsRule = async (members: Host[], rules: string) => {
     because: 'monitoring.from opens this port, and it has no authentication',
     next: runbookCommand('00-preflight'),
   })
+}
+
+/** A packet must pass every firewall. ufw does not count if these runbooks enabled it. */
+export const otherFirewalls = async (host: Host) => {
+  const { tool } = host.cluster.firewall
+  if (tool === 'off') return
+  const active = await host.output(`! systemctl -q is-active firewalld || echo firewalld
+! grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || [ -e ${firewallDirectory}/.ufw-was-off ] || echo ufw
+grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || ! iptables -S INPUT | grep -qx -e '-P INPUT DROP' || echo iptables`)
+  if (tool === 'ufw' && linesOf(active).includes('iptables'))
+    return refused('it has its own iptables rules', {
+      because: 'enabling ufw would open ports that they block, such as ssh',
+      next: "replace ufw with nftables in the inventory, and allow the cluster's ports in your rules",
+    })
+  const advice: Record<string, Advice> = {
+    ufw: ['replace nftables with ufw in the inventory, then run:', runbookCommand('all')],
+    firewalld: [
+      `open the ports in firewalld, and replace ${tool} with off in the inventory. Or disable firewalld:`,
+      onHost(host, 'systemctl disable --now firewalld'),
+    ],
+  }
+  return Object.keys(advice)
+    .filter(other => other !== tool && linesOf(active).includes(other))
+    .map(other =>
+      refused(`${other} is on`, { because: `it can block ports that ${tool} allows`, next: advice[other] }),
+    )
 }

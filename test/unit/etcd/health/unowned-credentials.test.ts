@@ -85,7 +85,6 @@ test('all.ts leaves a member that has left to 11-members, and a short serial num
 test('a removed load balancer is reported, but a renamed one is not', async () => {
   const { hooks } = simulatedUsers(() => '')
   const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }'], hooks)
-  w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
   await w.run(all)
   w.demo.loadBalancers = [{ ...w.demo.loadBalancers[0]!, name: 'front' }]
   assert.equal(await found(w), '')

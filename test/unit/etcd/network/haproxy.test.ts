@@ -9,6 +9,7 @@ import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { balancerSsl, haproxySocket } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { backendsDown } from '../../../../runbooks/etcd/network/haproxy.ts'
 import { haproxyValues } from '../../../../runbooks/etcd/network/haproxy-config.ts'
+import { otherProxies } from '../../../../runbooks/etcd/network/other-services.ts'
 import { cluster, member } from '../../simulation/cluster-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { type Answers, answering, hasCheckCertificate, inventory, withoutTls } from './fixture.ts'
@@ -90,15 +91,19 @@ test('statistics listen only on loopback, and the socket is for root', async () 
   assert.ok((await configured(TLS)).includes(`stats socket ${haproxySocket} mode 660 level admin\n`))
 })
 
-test('a host without IPv6 binds only IPv4', async () => {
-  assert.match(await configured(hasCheckCertificate('lb1')), /bind \*:2379\n/)
+test('the exporter is a listener of the runbooks, and needs monitoring.from and a port', async () => {
+  const watched = (statsPort: number) => ({
+    ...withSettings({ statsPort }),
+    monitoring: { ...cluster().monitoring, from: ['10.0.0.5'] },
+  })
+  const text = await configured(TLS, watched(8404))
+  assert.match(text, /bind :::8404 v4v6\n.*use-service prometheus-exporter/s)
+  assert.deepEqual(otherProxies(text), [])
+  assert.doesNotMatch(await configured(TLS, watched(0)), /prometheus/)
 })
 
-test('a new certificate changes the configuration', async () => {
-  const text = (certificate: string) =>
-    configured({ ...TLS, [`lb1 text ${balancerSsl.pairDirectory}`]: certificate })
-  assert.notEqual(await text('aa'), await text('bb'))
-  assert.equal(await text('aa'), await text('aa'))
+test('a host without IPv6 binds only IPv4', async () => {
+  assert.match(await configured(hasCheckCertificate('lb1')), /bind \*:2379\n/)
 })
 
 for (const [name, settings, answers] of [

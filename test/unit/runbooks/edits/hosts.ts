@@ -72,7 +72,6 @@ export const outputOn = (m: Machine, script: string, { address }: HostSpec): str
     return [...own, ...(virtualIp ? [`2: eth0 inet ${virtualIp}`] : [])].join('\n')
   }
   if (script.startsWith('ip -o route')) return `${words.at(-1)} dev eth0 src ${address} uid 0`
-  if (script.startsWith('error=$(etcdctl_at')) return 'served'
   if (script.includes('^TEXTFILES=')) return backupSetting(m, 'TEXTFILES')
   if (name === 'auth_state') return 'off'
   if (name === 'find_etcd_data')

@@ -39,7 +39,6 @@ const after =
   (...causes: (Cause | string)[]) =>
   async () => {
     const w = await freshCluster()
-    w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
     let inventory = w.demo
     for (const cause of causes) {
       const named = Object.values(STATES)

@@ -14,7 +14,6 @@ const COPY = { recursive: true, preserveTimestamps: true }
 
 const healthy = memoize(async () => {
   const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }', 'etcd: { walBase: /srv/wal }'])
-  w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
   await w.run(all)
   const [resetHosts, pki, saved] = [w.savepoint(), w.demo.pki.directory, `${temporaryFolder()}/pki`]
   cpSync(pki, saved, COPY)

@@ -21,7 +21,6 @@ export const clusterWithRaft = async () => {
   const hosts = withRaft(demo, template.machines, more => simulateServices(demo, answers, more))
   for (const node of hosts.nodes) {
     hosts.store(node, { writes: 11 })
-    answers[`${node.name} output error=$(etcdctl_at`] = 'served'
   }
   const { machines } = hosts.simulation
   const on = (name: string) =>

@@ -107,8 +107,7 @@ const CAUSES: Record<string, Cause> = {
 const lose = (w: World, names: string[]) => {
   for (const node of w.hosts.nodes.filter(({ name }) => names.includes(name))) {
     ACCIDENTS.gone(node, w.hosts)
-    for (const query of Object.keys(w.answers))
-      if (query.startsWith(node.name) && w.answers[query] !== 'served') delete w.answers[query]
+    for (const query of Object.keys(w.answers)) if (query.startsWith(node.name)) delete w.answers[query]
   }
 }
 

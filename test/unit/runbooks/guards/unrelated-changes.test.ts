@@ -39,7 +39,6 @@ test('10-upgrade changes neither a port nor the style, but applies etcd.config w
 
 test('the migration to TLS changes no other setting, and does not move the load balancer', async () => {
   const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }'])
-  w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
   await w.run([install, unit, datadir, start, haproxy, pki], ['--plaintext'])
   w.log.length = 0
   await assert.rejects(w.run(tls, ['--yes'], edited(w.demo)), { exit: 5, message: /for snapshot-count$/ })
@@ -64,7 +63,6 @@ test('the refusal shows the values of the members, because the operator may not 
 
 test('11-members resumes if it was killed between a join and the HAProxy on the same machine', async () => {
   const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.13 }', 'haproxy: { port: 12379 }'])
-  w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
   await w.run(all)
   const { files } = w.on('etcd3')
   for (const path of [paths.haproxyConfig, `/etc/systemd/system/${paths.backupService}`]) files.delete(path)

@@ -1,11 +1,14 @@
 import { Problem, unreachable } from '../../../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../../../lib/resources/files.ts'
 import type { File, Unit } from '../../../../../lib/ssh/batch.ts'
+import { type Host, reachable } from '../../../../../lib/steps/host.ts'
 import type { EndpointStatus } from '../../../../../runbooks/etcd/cluster/etcdctl-json.ts'
+import { template } from '../../../../../runbooks/etcd/config/template.ts'
 import { permissionRules } from '../../../../../runbooks/etcd/health/status/cis-benchmark.ts'
 import { readStatus } from '../../../../../runbooks/etcd/health/status/status.ts'
 import type { ClusterSpec, HostSpec } from '../../../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { haproxyValues } from '../../../../../runbooks/etcd/network/haproxy-config.ts'
 import { cluster, loadBalancer } from '../../../simulation/cluster-spec.ts'
 import { fakeCluster } from '../../../simulation/fake-hosts.ts'
 
@@ -27,7 +30,7 @@ export type Overrides = {
   /** The output of `endpoint health`. */
   health?: string
   texts?: Record<string, string>
-  files?: Record<string, Partial<File>>
+  files?: Record<string, Partial<File> | undefined>
   units?: Record<string, Unit>
   /** Milliseconds by which the clock is ahead. */
   skew?: number
@@ -90,18 +93,22 @@ const etcdOutputs = (id: string, own: Overrides): Record<string, string> => {
   }
 }
 
+let demoConfig = ''
+
 /** The answers of one host. Files have the permissions that the CIS benchmark allows. */
 export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
   if (own instanceof Problem) return own
   const managed = {
     [paths.configFile]: config(),
     [paths.unitFile]: `# ${MANAGED}`,
-    [paths.haproxyConfig]: haproxyWith(...demo.members),
+    [paths.haproxyConfig]: demoConfig,
   }
   const texts: Record<string, string> = { ...managed, ...own.texts }
   const files = {
     [`${paths.dataDirectory(demo, host)}/member`]: {},
     [paths.walFilesDirectory(demo, host)]: {},
+    [paths.balancerSsl.check]: {},
+    [paths.balancerSsl.ca]: {},
     ...own.files,
   }
   const outputs = {
@@ -109,6 +116,7 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
     patroni_keys: 'complete',
     haproxy_backends: 'etcd1 UP\netcd2 UP\netcd3 UP',
     auth_state: 'on',
+    read_through: '',
     users_and_roles: 'complete',
     ...etcdOutputs(own.id ?? host.name.slice(-1), own),
     ...own.outputs,
@@ -127,8 +135,20 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
   }
 }
 
-export const clusterWith = (hosts: Hosts, spec = demo) =>
-  fakeCluster(spec, host => answerer(host, hosts[host.name]))
+const configOf = async (host: Host) => template('haproxy.cfg', await haproxyValues(host))
+demoConfig = await configOf((await fakeCluster(demo, answerer)).loadBalancers[0]!)
+
+/** Each load balancer has the configuration that 07-haproxy writes, unless `hosts` gives it another. */
+export const clusterWith = async (hosts: Hosts, spec = demo) => {
+  const current = { ...hosts }
+  const connect = () => fakeCluster(spec, host => answerer(host, current[host.name]))
+  for (const host of reachable((await connect()).loadBalancers)) {
+    const own = hosts[host.name] as Overrides | undefined
+    const config = await configOf(host).catch(() => demoConfig)
+    current[host.name] = { ...own, texts: { [paths.haproxyConfig]: config, ...own?.texts } }
+  }
+  return connect()
+}
 
 export const statusWith = async (hosts: Hosts = {}, spec = demo, now = NOW) =>
   readStatus(await clusterWith(hosts, spec), undefined, now)

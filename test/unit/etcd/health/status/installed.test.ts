@@ -90,7 +90,24 @@ const FAULTS: [fault: string, finding: string, hosts: Hosts, inventory?: object]
   [
     'a deleted key of HAProxy',
     'warn missing-file',
-    withText('lb1', '/etc/haproxy/haproxy.cfg', 'crt /etc/haproxy/etcd/check/tls.pem'),
+    { lb1: { files: { '/etc/haproxy/etcd/check/tls.pem': undefined } } },
+  ],
+  [
+    'an expiring certificate in the file that HAProxy loads',
+    'fail certificate',
+    { lb1: { outputs: { 'check/tls.pem': lasting(1) } } },
+  ],
+  ['an old worker', 'warn balancer-outdated', { lb1: { outputs: { 'worker_ages ': '30 60\n20 600' } } }],
+  [
+    'a silent load balancer',
+    'fail no-answer',
+    onAllMembers({ outputs: { read_through: 'http://10.0.0.21:2379 EOF' } }),
+  ],
+  [
+    'a second firewall',
+    'warn other-firewall',
+    { lb1: { outputs: { 'is-active firewalld': 'ufw' } } },
+    FIREWALL,
   ],
 ]
 

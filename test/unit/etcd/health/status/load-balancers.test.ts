@@ -80,11 +80,3 @@ test('07-haproxy is not advised where it would cut off serving members, or would
     assert.doesNotMatch(text, /07-haproxy/)
   }
 })
-
-test('a running HAProxy that has not loaded its configuration needs a reload', async () => {
-  for (const running of ['etcd1 UP\netcd2 UP', 'etcd1 UP\netcd2 UP\netcd3 UP\netcd4 UP'])
-    assert.match(
-      await finding({ lb1: { outputs: { haproxy_backends: running } } }),
-      /systemctl reload haproxy/,
-    )
-})
