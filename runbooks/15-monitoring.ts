@@ -2,18 +2,20 @@ import { basename, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { notice, runbookCommand, warning } from '../lib/errors/problem.ts'
 import { hostsWhere } from '../lib/steps/host.ts'
+import { partOf } from '../lib/steps/run.ts'
 import { quote } from '../lib/util/quote.ts'
 import { names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import startCluster from './04-cluster.ts'
+import haproxy, { setUpLoadBalancers } from './07-haproxy.ts'
 import backup from './08-backup.ts'
 import { schedulePeriod } from './etcd/backup/schedule.ts'
 import { quorum } from './etcd/cluster/state.ts'
 import { template } from './etcd/config/template.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
-import { bracket } from './etcd/inventory/formats.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
+import { scrapedLoadBalancers, targetFiles } from './etcd/network/scrape-targets.ts'
 import { dashboard } from './tasks/15-monitoring/grafana.ts'
 import { ensureLocalFiles } from './tasks/15-monitoring/local-files.ts'
 
@@ -30,7 +32,7 @@ export default runbook(
       'zx runbooks/15-monitoring.ts            # write monitoring/<cluster>',
     ],
     next: runbookCommand('status'),
-    includes: [preflight, startCluster, backup],
+    includes: [preflight, startCluster, haproxy, backup],
     changesSettings: () => /^(listen-metrics-urls|etcd\.metricsPort|monitoring\.from)$/,
   },
   async run => {
@@ -39,13 +41,14 @@ export default runbook(
     await include(preflight)
     const hasOldRules = await keepsOldRules(run)
     await include(startCluster)
+    if (cluster.loadBalancers.length) await include(partOf(haproxy, setUpLoadBalancers))
     await include(backup)
     // The firewall needed its rules for the old metrics port until now.
     if (hasOldRules) await include(preflight)
 
     const folder = `monitoring/${cluster.name}`
     await ensureLocalFiles(run, `Write ${folder}`, join(cluster.inventory.directory, folder), {
-      'targets.json': renderTargets(cluster),
+      ...targetFiles(cluster),
       'prometheus.yml': template('prometheus.yml', {
         cluster: cluster.name,
         isLoopbackOnly: !cluster.monitoring.from.length,
@@ -64,6 +67,8 @@ export default runbook(
           },
         ),
       )
+    else if (cluster.loadBalancers.length && !cluster.haproxy.statsPort)
+      await report(warning('No alert covers the load balancers, because haproxy.statsPort is 0'))
     const withoutExporter = await hostsWhere(members, async member => !(await member.file(textfiles)))
     if (withoutExporter.length)
       await report(
@@ -83,18 +88,6 @@ export default runbook(
   },
 )
 
-/** targets.json. The member's name goes into `instance`, because common rules count members by dropping that label. */
-function renderTargets({ name, members, etcd, monitoring }: ClusterSpec) {
-  const lines = members.map(member => {
-    const address = monitoring.from.length ? bracket(member.address) : '127.0.0.1'
-    return JSON.stringify({
-      targets: [`${address}:${etcd.metricsPort}`],
-      labels: { cluster: name, instance: member.name },
-    })
-  })
-  return `[\n  ${lines.join(',\n  ')}\n]\n`
-}
-
 /** The options that select this cluster, in the root of the repository, or else in the inventory's folder. */
 function targetOptions({ name, inventory }: ClusterSpec) {
   const inside = relative(fileURLToPath(new URL('..', import.meta.url)), inventory.file)
@@ -113,6 +106,8 @@ function alertValues(cluster: ClusterSpec, backupSeconds = DAY) {
     // Short-lived certificates must not fire the alert all the time.
     renewalSeconds: Math.min(14, pki.leafDays / 4) * DAY,
     backupSeconds,
+    hasLoadBalancers: scrapedLoadBalancers(cluster).length > 0,
+    virtualIp: cluster.virtualAddress?.address ?? '',
     hasCopies: Boolean(cluster.backup.elsewhere),
     textfiles: cluster.monitoring.textfiles,
   }

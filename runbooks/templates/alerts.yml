@@ -23,6 +23,30 @@ groups:
             {{ $labels.instance }} is down, or cannot connect to its peers. The cluster now tolerates fewer failures.
             Find the cause: npx zx runbooks/status.ts {{ clusterOptions }}
 
+      {% if hasLoadBalancers %}
+      - alert: EtcdUnreachable
+        expr: absent(haproxy_backend_active_servers{job="etcd-haproxy", cluster="{{ cluster }}", proxy="etcd"{% if virtualIp != '' %}, instance="virtual IP"{% endif %}} > 0)
+        for: 1m
+        labels: { severity: critical, cluster: '{{ cluster }}' }
+        annotations:
+          summary: Clients cannot connect to etcd {{ cluster }} {% if virtualIp != '' %}at {{ virtualIp }}{% else %}through any load balancer{% endif %}
+          description: >-
+            HAProxy does not answer or has no usable member, or Prometheus lacks the job etcd-haproxy.
+            Find the cause: npx zx runbooks/status.ts {{ clusterOptions }}
+
+      - alert: EtcdLoadBalancerDown
+        expr: >-
+          up{job="etcd-haproxy", cluster="{{ cluster }}", instance!="virtual IP"} unless on (instance)
+          haproxy_backend_active_servers{job="etcd-haproxy", cluster="{{ cluster }}", proxy="etcd"} > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: The load balancer {{ $labels.instance }} of etcd {{ cluster }} does not serve clients
+          description: >-
+            Its HAProxy does not answer, or has no usable member.
+            Find the cause: npx zx runbooks/status.ts {{ clusterOptions }}
+
+      {% endif %}
       - alert: EtcdFull
         # etcd refuses writes until the NOSPACE alarm is disarmed, even with free space. The alarm has no reliable metric:
         # etcd_debugging_server_alarms counts some alarms twice, and forgets them all when a member restarts.

@@ -15,6 +15,10 @@ scrape_configs:
     file_sd_configs:
       - files:
           - etcd/{{ cluster }}/targets.json
+  - job_name: etcd-haproxy # the alerts use this name
+    file_sd_configs:
+      - files:
+          - etcd/{{ cluster }}/load-balancers.json
   # node_exporter has the metrics of backups and certificates. Leave this job out if you already scrape it on the members.
   - job_name: etcd-node
     file_sd_configs:

@@ -4,8 +4,12 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { parse, stringify } from 'yaml'
+import { HEADER } from '../../../lib/resources/files.ts'
 import preflight from '../../../runbooks/00-preflight.ts'
+import haproxyRunbook from '../../../runbooks/07-haproxy.ts'
 import monitoring from '../../../runbooks/15-monitoring.ts'
+import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { haproxyConfig } from '../../../runbooks/etcd/inventory/paths.ts'
 import { dashboard } from '../../../runbooks/tasks/15-monitoring/grafana.ts'
 import { inventory, simulateServices } from '../etcd/network/fixture.ts'
 import { clusterOf } from '../simulation/cluster-spec.ts'
@@ -16,12 +20,13 @@ import { CHAIN, PLAINTEXT } from '../simulation/started.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 
 /** Runs 15 without the runbooks that it includes, and returns its changes. */
-const written = async (directory: string, from: string[] = []) => {
-  const cluster = clusterOf(3)
+const written = async (directory: string, from: string[] = [], more: Partial<ClusterSpec> = {}) => {
+  const cluster = { ...clusterOf(3), ...more }
   cluster.inventory = { directory, file: '/srv/prod.yaml' }
   cluster.monitoring.from = from
   const w = simulate(cluster)
   w.write('etcd1', '/var/lib/etcd/etcd1.etcd/member', '')
+  for (const { name } of cluster.loadBalancers) w.write(name, haproxyConfig, HEADER)
   await w.run(run => monitoring.script({ ...run, include: async () => {} }))
   assert.equal(JSON.stringify(w.events).includes('serve metrics only on 127.0.0.1'), !from.length)
   return w.events
@@ -33,7 +38,7 @@ const read = (directory: string, name: string) =>
 
 test('the files are written once, and changes are shown', async () => {
   const folder = temporaryFolder()
-  const names = ['targets.json', 'prometheus.yml', 'alerts.yml', 'dashboard.json']
+  const names = ['targets.json', 'load-balancers.json', 'prometheus.yml', 'alerts.yml', 'dashboard.json']
   assert.deepEqual(
     await written(folder, ['10.0.0.5']),
     names.map(name => `create file monitoring/demo/${name}`),
@@ -59,11 +64,28 @@ test('targets have the members’ names, and addresses for Prometheus or a local
   assert.match(read(folder, 'prometheus.yml'), /only an agent on a member itself/)
 })
 
+const { loadBalancers, virtualAddress, haproxy: settings } = inventory()
+const BALANCED = { loadBalancers, virtualAddress, haproxy: settings }
+
+test('the load balancers and the virtual IP are targets, and have alerts, only if their exporter is open', async () => {
+  const folder = temporaryFolder()
+  const covered = async (from: string[], more = {}) => {
+    await written(folder, from, { ...BALANCED, ...more })
+    const targets: { targets: string[] }[] = JSON.parse(read(folder, 'load-balancers.json'))
+    return [...targets.flatMap(one => one.targets), read(folder, 'alerts.yml').includes('haproxy_')]
+  }
+  assert.deepEqual(await covered(['10.0.0.5']), ['10.0.0.21:8404', '10.0.0.22:8404', '10.0.0.20:8404', true])
+  assert.deepEqual(await covered([]), [false])
+  assert.deepEqual(await covered(['10.0.0.5'], { haproxy: { ...inventory().haproxy, statsPort: 0 } }), [
+    false,
+  ])
+})
+
 type Alert = { alert: string; annotations: { summary: string; description: string } }
 
 test('each alert names the cluster, and ends with a command that there is', async () => {
   const folder = temporaryFolder()
-  await written(folder)
+  await written(folder, ['10.0.0.5'], BALANCED)
   const rules: Alert[] = parse(read(folder, 'alerts.yml')).groups[0].rules
   for (const { alert, annotations } of rules) {
     assert.match(annotations.summary, /\betcd demo\b/, alert)
@@ -107,6 +129,12 @@ for (const member of [1, 2, 3]) {
 const BACKUP =
   'etcd_backup_last_success_timestamp_seconds{cluster="other", etcd_cluster="demo", member="etcd1"}'
 WELL[BACKUP] = '0x60'
+const haproxy = (instance: string, up: string, members: string) => ({
+  [`up{job="etcd-haproxy", cluster="demo", instance="${instance}"}`]: up,
+  [`haproxy_backend_active_servers{job="etcd-haproxy", cluster="demo", instance="${instance}", proxy="etcd"}`]:
+    members,
+})
+for (const instance of ['lb1', 'lb2', 'virtual IP']) Object.assign(WELL, haproxy(instance, '1x60', '3x60'))
 const CERTIFICATE =
   'etcd_certificate_not_after_timestamp_seconds{cluster="other", etcd_cluster="demo", member="etcd1", certificate="server/tls.crt"}'
 
@@ -128,6 +156,11 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
   ['a member has been down for four minutes', { [on('up', 2)]: '0x60' }, 4, []],
   ['a member has been down for six minutes', { [on('up', 2)]: '0x60' }, 6, ['EtcdMemberDown']],
   ['two have no leader', { [on(HAS_LEADER, 1)]: '0x60', [on(HAS_LEADER, 2)]: '0x60' }, 2, ['EtcdNoQuorum']],
+  ['the virtual IP is silent', haproxy('virtual IP', '1 0x59', '3 stale'), 4, ['EtcdUnreachable']],
+  ['the virtual IP moves during a scrape', haproxy('virtual IP', '1 0 1x58', '3 stale 3x58'), 2, []],
+  ['a load balancer is dead', haproxy('lb2', '1 0x59', '3 stale'), 5, ['EtcdLoadBalancerDown']],
+  ['a load balancer has no member', haproxy('lb2', '1x60', '3 0x59'), 5, ['EtcdLoadBalancerDown']],
+  ['a load balancer reboots', haproxy('lb2', '1 0 0 0 1x56', '3 stale _ _ 3x56'), 3, []],
   ['a member fills up', { [on(SIZE, 3)]: '85x60' }, 6, ['EtcdNearlyFull']],
   ['it is full', { [on(SIZE, 3)]: '96x60' }, 6, ['EtcdFull', 'EtcdNearlyFull']],
   [
@@ -200,7 +233,7 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
 
 test('alerts fire only when an operator must act', needs('promtool'), async () => {
   const folder = temporaryFolder()
-  await written(folder)
+  await written(folder, ['10.0.0.5'], BALANCED)
   const file = join(folder, 'tests.yml')
   const tests = CASES.map(([name, series, minute, alerts]) => ({
     name,
@@ -225,6 +258,7 @@ test('the metrics port opens on every member after a kill at any command, and qu
   )
   const w = simulateServices(closed!)
   await w.run([preflight, ...CHAIN], PLAINTEXT)
+  await w.run(haproxyRunbook)
   const rewind = rewinding(w)
   // 08-backup has its own test.
   const withoutBackup: typeof monitoring = {
@@ -241,6 +275,8 @@ test('the metrics port opens on every member after a kill at any command, and qu
   const count = await commandsOf(w, () => run())
   const state = w.state()
   assert.match(state, /10\.0\.0\.5 tcp dport 2381 accept/)
+  assert.match(state, /10\.0\.0\.5 tcp dport 8404 accept.{0,40}tcp dport 8404 counter drop/)
+  assert.match(state, /acl prometheus src 10\.0\.0\.5\\n +tcp-request connection reject unless prometheus/)
   for await (const { at } of killedRuns(moments(count, 11), rewind, () => run())) {
     const folder = temporaryFolder()
     await run(folder)

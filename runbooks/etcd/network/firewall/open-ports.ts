@@ -32,13 +32,21 @@ export const openPorts = (cluster: ClusterSpec, machine: string): OpenPort[] => 
     ...(virtualAddress ? [{ address: virtualAddress.address, label: 'virtual IP' }] : []),
     ...listedSources(firewall.clients),
   ]
+  const scrapers = listedSources(monitoring.from)
+  const metrics = (address: string, port: number) => ({
+    purpose: 'metrics' as const,
+    address,
+    port,
+    from: scrapers,
+  })
   const ofMember = ({ address, peerAddress }: HostSpec): OpenPort[] => [
     { purpose: 'peers', address: peerAddress, port: etcd.peerPort, from: peers },
     { purpose: 'clients', address, port: etcd.clientPort, from: clients },
-    { purpose: 'metrics', address, port: etcd.metricsPort, from: listedSources(monitoring.from) },
+    metrics(address, etcd.metricsPort),
   ]
   const ofLoadBalancer = ({ address }: HostSpec): OpenPort[] => [
     { purpose: 'HAProxy', address, port: haproxy.port, from: clients },
+    ...(scrapers.length && haproxy.statsPort ? [metrics(address, haproxy.statsPort)] : []),
     ...(routers.length ? [{ purpose: 'VRRP' as const, from: routers }] : []),
   ]
   return hostsOf(cluster)

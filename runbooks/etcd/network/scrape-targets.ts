@@ -1,0 +1,28 @@
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { bracket } from '../inventory/formats.ts'
+
+type Target = { name: string; address: string }
+
+/** The load balancers and the virtual IP, if HAProxy's exporter is open. */
+export const scrapedLoadBalancers = (cluster: ClusterSpec): Target[] => {
+  const { loadBalancers, virtualAddress, haproxy, monitoring } = cluster
+  if (!monitoring.from.length || !haproxy.statsPort || !loadBalancers.length) return []
+  return virtualAddress ? [...loadBalancers, { ...virtualAddress, name: 'virtual IP' }] : loadBalancers
+}
+
+/** Prometheus' files with targets, by name. A host's name goes into `instance`, because common rules count members by that label. */
+export const targetFiles = (cluster: ClusterSpec): Record<string, string> => {
+  const render = (targets: Target[], port: number) => {
+    const lines = targets.map(({ name, address }) =>
+      JSON.stringify({
+        targets: [`${cluster.monitoring.from.length ? bracket(address) : '127.0.0.1'}:${port}`],
+        labels: { cluster: cluster.name, instance: name },
+      }),
+    )
+    return `[${lines.map(line => `\n  ${line}`).join()}\n]\n`
+  }
+  return {
+    'targets.json': render(cluster.members, cluster.etcd.metricsPort),
+    'load-balancers.json': render(scrapedLoadBalancers(cluster), cluster.haproxy.statsPort),
+  }
+}
