@@ -142,6 +142,10 @@ export const ROWS: Row[] = [
       'One [example](../../docs/production.md) has everything for production, and goes through its whole life',
       'docs, all',
     ],
+    7: [
+      'A client with default settings stays connected through a renewal, and then survives the loss of any one machine. `status` and an alert report a dead virtual IP',
+      '07-haproxy, 15-monitoring, status',
+    ],
   }),
 ]
 
