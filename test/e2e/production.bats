@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
-# examples/production.yaml goes through its whole life, while two clients write through the virtual IP.
+# examples/production.yaml goes through its whole life, while three clients write through the virtual IP.
+# Two clients connect for each write. The third has default settings, and keeps its connection, a watch and a lease.
 # The operator follows docs/production.md, and then only the commands that the runs print. The tests build on one another.
 
 # bats file_tags=thorough
@@ -8,6 +9,7 @@ load cluster/lab.bash
 load cluster/checks.bash
 load cluster/cluster.bash
 load clients/folder-writers.bash
+load clients/default-client.bash
 load cluster/production.bash
 
 # production-ufw.bats replaces this function.
@@ -25,6 +27,7 @@ setup_file() {
 
 teardown_file() {
   stop_clients
+  stop_default_client
   lab_down
 }
 
@@ -48,7 +51,7 @@ id_of() { admin member list | awk -F', ' -v name="$1" '$3 == name { print $1 }';
   for step in 3 4 5 6; do page_step $step; done
   [ "$(stat -c %a monitoring/main/alerts.yml)" = 644 ]
   at 11 cat /opt/etcd/bin/etcdctl | install /dev/stdin "$CLIENTS/etcdctl"
-  restart_clients pki/main/access
+  restart_all_clients pki/main/access
   holds
   # The stranger would notice an open port.
   echo "$NET.11/22" | at $STORE sh -c 'cat >>/root/ports'

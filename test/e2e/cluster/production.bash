@@ -1,4 +1,4 @@
-# An operator with examples/production.yaml. Load after lab.bash, cluster.bash and folder-writers.bash.
+# An operator with examples/production.yaml. Load after lab.bash, cluster.bash, folder-writers.bash and default-client.bash.
 # A machine is the last byte of its address: 11 to 22 can be members, 101 to 105 load balancers, and 106 is the store.
 
 STORE=106
@@ -81,6 +81,12 @@ page_step() {
 # The runbook commands in the standard input, as a name and flags.
 runbooks_in() { sed -nE 's,^ *(next|Next:)? *[^ ]*zx [^ ]*runbooks/([a-z0-9-]+)\.ts,\2,p' | sed -E 's/ --hosts [^ ]+//'; }
 
+# restart_all_clients [FOLDER]: only after a restore, or to hand out the folders
+restart_all_clients() {
+  restart_clients "$@"
+  start_default_client "$CLIENTS/billing"
+}
+
 # operate NAME [FLAG…]: a dry run, the real run, and then the commands that it prints. $output has all real runs
 operate() {
   run answered "$@" --dry-run
@@ -98,7 +104,7 @@ run_and_follow() {
   # status comes in `holds`, with time for the load balancers.
   next=$(sed -n '/^Next:/,$p' <<<"$printed" | runbooks_in | grep -v '^status' || :)
   if [[ $printed == *'Hand out '*' again'* ]]; then
-    restart_clients pki/main/access
+    restart_all_clients pki/main/access
     output=$printed follow touch
     next+=$'\n'$(grep -A 1 '^ *touch ' <<<"$printed" | runbooks_in | sort -u)
   fi
@@ -128,12 +134,13 @@ accept_loss_since() {
   echo "# $BATS_TEST_DESCRIPTION: $(wc -l <"$CLIENTS/accepted") later writes lost, as the run announced" >&3
   grep -vxFf "$CLIENTS/accepted" "$CLIENTS/acknowledged" >"$CLIENTS/kept"
   mv "$CLIENTS/kept" "$CLIENTS/acknowledged"
-  restart_clients
+  restart_all_clients
 }
 
 # What must hold after each step.
 holds() {
   eventually 30 both_wrote_since "$(now)"
+  default_client_works
   run -0 runbook status
   [[ $output == *'Healthy: '* ]]
   run -0 runbook all --dry-run
