@@ -37,7 +37,7 @@ const beforeRemoval = ({ members, firewall }: ClusterState): Advice => {
   if (missing.length) return [`add ${names(missing)}. URL is the client URL of an old member:`, join]
   return (
     firewall.tool !== 'off' && [
-      'set firewall.tool: off until the old members have left. Then:',
+      'set tool: off under firewall, until the old members have left. Then:',
       runbookCommand('11-members'),
     ]
   )

@@ -99,7 +99,7 @@ haproxy_failed() { # UNIT
 read_through() { # URL...: reads a key at all URLs at the same time. Prints each URL that fails, with its error
   for url; do
     { error=$(etcdctl_at "$url" get /etcd-runbooks/proof 2>&1) ||
-      printf '%s %s\n' "$url" "$(printf '%s\n' "$error" | sed -n 's/^{.*desc = //; s/\\*"}*//g; 1p' | cut -c -300)"; } &
+      printf '%s %s\n' "$url" "$(printf '%s\n' "$error" | sed -n 's/^{.*desc = //; s/\\*"}*//g; 1p')"; } &
   done
   wait
 }

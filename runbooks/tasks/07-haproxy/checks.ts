@@ -19,6 +19,7 @@ import { type ClusterState, inspect, type Member, serving } from '../../etcd/clu
 import { refusal } from '../../etcd/health/preflight/findings.ts'
 import { oldPackages } from '../../etcd/health/preflight/packages.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
+import { url } from '../../etcd/inventory/formats.ts'
 import {
   backupService,
   balancerSsl,
@@ -118,7 +119,7 @@ export async function endOldWorkers(run: Run, hosts: Host[]) {
 export async function readFails(cluster: Cluster, address: string) {
   const [client] = serving(await inspect(cluster))
   if (!client) return
-  const [output] = await readErrors(client, [{ address, port: cluster.haproxy.port }])
+  const [output] = await readErrors(client, [url('http', address, cluster.haproxy.port)])
   if (!output) return
   return failed(`Clients are not served at ${address}`, {
     output,

@@ -42,7 +42,7 @@ export const requireMoveSettings = (cluster: ClusterSpec): void => {
     })
   if (Object.keys(allowedPeerNames(cluster)).length || cluster.firewall.tool !== 'off')
     throw usage('the new members would reject the old members', {
-      next: 'until the old members have left, set pki.guardPeers: false and firewall.tool: off',
+      next: 'until the old members have left, set guardPeers: false under pki, and tool: off under firewall',
     })
 }
 

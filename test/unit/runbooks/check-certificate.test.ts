@@ -47,3 +47,11 @@ test('07-haproxy reloads a HAProxy that has older files in memory', async () => 
   assert.equal(await run(haproxy), 1)
   assert.deepEqual(changedSinceLoad(lb1), [])
 })
+
+test('05-pki does not load an edit of haproxy.cfg, and names 07-haproxy', async () => {
+  const { w, run, lb1, reloads } = await withLostCertificate()
+  w.write('lb1', haproxyConfig, lb1.files.get(haproxyConfig)!.text!.replace(':2379', ':2479'))
+  await run(pki)
+  assert.equal(reloads(), 0)
+  assert.match(JSON.stringify(w.events), /lb1 is not reloaded.*07-haproxy/)
+})

@@ -84,11 +84,13 @@ export function* outdatedHaproxy(balancer: LoadBalancerReading, cluster: Cluster
     'your inventory may be old. Update it first, for example with git pull, and run status again.',
     updateServers(cluster),
   ]
-  const outdated = (fault: string) => warn('balancer-outdated', `HAProxy on ${name} ${fault}`, next)
+  const outdated = (fault: string, advice: Advice = SET_UP) =>
+    warn('balancer-outdated', `HAProxy on ${name} ${fault}`, advice)
   if (differences.length) yield fail('balancer-members', `HAProxy on ${name} ${listed(differences)}`, next)
   else if (oldWorkers === 'stays') yield outdated('has an old worker, whose clients cannot fail over')
   else if (unloadedFiles.length) yield outdated(`has not loaded the current ${unloadedFiles.at(-1)}`)
-  else if (hasOtherConfig) yield outdated('has another configuration than the runbooks would write')
+  else if (hasOtherConfig)
+    yield outdated('has a configuration that differs from the inventory or the template', next)
 }
 
 /** HAProxy also uses a member before its first check. */
@@ -130,24 +132,23 @@ export function* virtualIpHolders({ virtualIpProblem: problem }: ClusterReading)
 }
 
 /** Clients must get through. A load balancer that has an urgent finding among the `known` ones needs no second finding. */
-export function* unansweredReads({ clientReads, loadBalancers }: ClusterReading, known: Finding[]): Findings {
-  for (const { name, address, port, error } of clientReads) {
-    const { host } = loadBalancers.find(one => (name ? one.name === name : one.holdsVirtualIp)) ?? {}
-    const isExplained = known.some(
-      one =>
-        one.level === 'fail' && (one.kind === 'virtual-address' ? !name : one.host === (name ?? host?.name)),
-    )
-    if (!error || isExplained) continue
+export function* unansweredReads(cluster: ClusterReading, known: Finding[]): Findings {
+  const { port } = cluster.state.haproxy
+  const urgent = known.filter(({ level }) => level === 'fail')
+  for (const { name, address, error } of cluster.clientReads) {
+    const { host } = cluster.loadBalancers.find(one => (name ? one.name === name : one.holdsVirtualIp)) ?? {}
+    const explains = (one: Finding) => (one.host ? one.host === (name ?? host?.name) : !name)
+    if (!error || urgent.some(explains)) continue
     const message = `Clients get no answer at ${name ?? 'the virtual IP'}, ${bracket(address)}:${port}: ${error}`
     const causes = host && [
-      !name && 'check that no other machine has this address.',
+      !name && [
+        `check that this is the MAC address of ${host.name}:`,
+        onHost(cluster.members[0]!.host, `ip neigh show to ${address}`),
+      ],
       `Every firewall must allow the members and all clients on port ${port}. Read the rules and the log:`,
       onHost(host, 'nft list ruleset'),
       showLog(host, 'haproxy'),
     ]
-    yield {
-      ...fail('no-answer', message, causes ?? 'bring one load balancer back'),
-      ...(name && { host: name }),
-    }
+    yield { ...fail('no-answer', message, causes ?? 'start a load balancer'), ...(name && { host: name }) }
   }
 }

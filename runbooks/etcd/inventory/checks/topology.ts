@@ -144,7 +144,7 @@ const firewall: Check = (cluster, { error, keyError }) => {
   const { tool, ssh } = cluster.firewall
   if (tool === 'off' && cluster.monitoring.from.length)
     error(
-      'monitoring.from opens a port without authentication, so it needs a firewall. Set `firewall.tool: nftables`, which filters only the ports of etcd and HAProxy',
+      'monitoring.from opens a port without authentication, so it needs a firewall. Set `tool: nftables` under `firewall`. That filters only the ports of etcd and HAProxy',
       'monitoring.from',
     )
   if (tool === 'off') return

@@ -85,7 +85,7 @@ grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || ! iptables -S INPUT | grep -qx -e '
   const advice: Record<string, Advice> = {
     ufw: ['replace nftables with ufw in the inventory, then run:', runbookCommand('all')],
     firewalld: [
-      `open the ports in firewalld, and replace ${tool} with off in the inventory. Or disable firewalld:`,
+      `without monitoring.from, you can open the ports in firewalld, and replace ${tool} with off in the inventory. Or disable firewalld:`,
       onHost(host, 'systemctl disable --now firewalld'),
     ],
   }

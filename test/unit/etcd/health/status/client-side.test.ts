@@ -100,13 +100,13 @@ test('a member on the machine of a load balancer is not a client, because it byp
   assert.equal((await readAsClient({ ...state, loadBalancers }))[0]!.error, 'i/o timeout')
 })
 
-test('a port that is only in the inventory is not read', async () => {
+test('the read uses the port of the clients, whatever the file of a load balancer has', async () => {
   const [running] = (await clusterWith({})).loadBalancers
-  const texts = { [paths.haproxyConfig]: (await running!.text(paths.haproxyConfig))! }
-  const silent = { outputs: { read_through: 'http://10.0.0.21:12379 connection refused' } }
-  const spec = { ...demo, haproxy: { ...demo.haproxy, port: 12379 } }
-  const { lines } = await judged({ lb1: { texts }, ...onAllMembers(silent) }, spec)
-  assert.deepEqual(lines, ['warn balancer-outdated lb1'])
+  const texts = {
+    [paths.haproxyConfig]: (await running!.text(paths.haproxyConfig))!.replace('*:2379', '*:2479'),
+  }
+  const { lines } = await judged({ lb1: { texts }, ...onAllMembers(failsAt(21)) }, demo)
+  assert.deepEqual(lines, ['fail no-answer lb1', 'warn balancer-outdated lb1'])
 })
 
 test('a load balancer that is off can be replaced or removed', async () => {
