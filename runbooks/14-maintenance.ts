@@ -1,16 +1,7 @@
-import {
-  allProblems,
-  failed,
-  firstFailure,
-  refused,
-  runbookCommand,
-  stopIf,
-  warning,
-} from '../lib/errors/problem.ts'
+import { failed, firstFailure, refused, runbookCommand, stopIf, warning } from '../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh, withCleanup } from '../lib/steps/script.ts'
-import { mayBeRefused } from '../lib/steps/steps.ts'
 import { recheck, waitFor } from '../lib/steps/wait.ts'
 import { attempt } from '../lib/util/functions.ts'
 import { ago, bytes, listed, names } from '../lib/util/text.ts'
@@ -22,7 +13,7 @@ import { writeJson } from './etcd/cluster/marker.ts'
 import { unlistedMembers } from './etcd/cluster/member-list.ts'
 import { fullDatabase, isFragmented, raiseQuota } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member, membersOf } from './etcd/cluster/state.ts'
-import { corruptAlarm, isFull, notServing } from './etcd/cluster/writes.ts'
+import { corruptAlarm, isFull, isStalled, notServing } from './etcd/cluster/writes.ts'
 import { installedEtcd } from './etcd/install/release.ts'
 import { hostsOf } from './etcd/inventory/cluster.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
@@ -100,13 +91,16 @@ export default runbook(
 
     // Clients may still need old revisions, so they are compacted only in an emergency.
     const { revision, compacted } = members[0]!.status!
-    const mustCompact = isOverQuota && compacted < revision
+    const compacts = isOverQuota && fullDatabase(state) !== undefined
+    const mustCompact = compacts && compacted < revision
 
     const fragmented = leaderLast(mustCompact ? members : await hostsWhere(members, isWorthDefragmenting))
     // In a full database, only the compaction shows how much a copy needs.
-    const noSpace = () => allProblems(fragmented.map(noSpaceForCopy))
-    if (!isOverQuota) await check('Check the disk space for a copy of each database', noSpace())
-    else if (options.dryRun && fullDatabase(state)) await report((await noSpace()).map(mayBeRefused))
+    const noSpace = async () =>
+      isOverQuota
+        ? (await inspect(cluster)).members.map(member => noSpaceToRecover(member, mustCompact))
+        : fragmented.map(noSpaceForCopy)
+    await check('Check the disk space of each member', noSpace())
     const outage = fragmented[0] && keepsQuorum && neededByClients(run, fragmented[0])
     await run.checkRealRun('Check that quorum holds while a member pauses', outage)
     // A full cluster already refuses writes, and restarts would delay its recovery.
@@ -125,7 +119,8 @@ export default runbook(
       member.change(
         slow,
       )`retry_unless 'has been compacted' etcdctl ${commandTimeoutFlag(cluster)} compact ${before} --physical`
-    if (isOverQuota)
+    if (compacts && fragmented.length) await recheck(cluster, noSpace)
+    if (compacts)
       await change(
         `Compact all revisions before ${revision}`,
         fragmented,
@@ -310,9 +305,19 @@ async function neededByClients({ options }: Run, member: Member, doing = `Not de
   )
 }
 
-/** etcd writes the new database next to the old database. The log of a full cluster hardly grows. */
+/**
+ * Every running member applies a compaction, which copies each page that it changes. So the file can first grow by the part in use.
+ * With values of 100 kB it grew by 74 %. The log of a full cluster also grows, because it records the refused writes.
+ */
+async function noSpaceToRecover(member: Member, compacts: boolean) {
+  if (!member.status || (await isStalled(member))) return
+  const [size, work] = compacts ? [member.status.used, 'a compaction'] : [0, 'its log']
+  return tooLittleSpace(member, size, work, WAL_FILES / 2)
+}
+
+/** etcd writes the new database next to the old database. A full cluster needs only the next log file. */
 async function noSpaceForCopy(member: Member) {
-  const log = (await isFull(member.cluster)) ? 0 : WAL_FILES
+  const log = (await isFull(member.cluster)) ? WAL_FILES / 2 : WAL_FILES
   return tooLittleSpace(member, member.status?.used ?? 0, 'a defragmentation', log)
 }
 

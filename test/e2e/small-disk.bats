@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A NOSPACE alarm while the data disk of a follower has room for little more than the live data.
+# A NOSPACE alarm while the data disks are nearly full.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -9,34 +9,51 @@ load cluster/cluster.bash
 
 setup_file() {
   lab_up e2e-small-disk --lbs 0 --disks file
-  setting 'config: { quota-backend-bytes: 40000000 }'
+  setting 'config: { quota-backend-bytes: 60000000 }'
   runbook all --yes
 }
 
-teardown() { on etcd2 rm -f /ballast; }
+teardown() { each rm -f /ballast; }
 teardown_file() { lab_down; }
 
-# fill KEY: writes 1 MB to this key until the alarm. Then etcd2 has 20 MB left
+# fill BYTES KEY…: writes values of this size to these keys in turn, until the alarm
 fill() {
-  run ! on etcd1 sh -ec "for n in \$(seq 60); do head -c 1000000 /dev/zero | /opt/etcd/bin/etcdctls put $1; done"
+  run ! on etcd1 sh -ec "head -c $1 /dev/zero >/tmp/value
+    for n in \$(seq 700); do for key in ${*:2}; do /opt/etcd/bin/etcdctls put \$key </tmp/value >/dev/null; done; done"
   [[ $output == *'database space exceeded'* ]]
-  # shellcheck disable=SC2016 # expands over there
-  on etcd2 sh -c 'fallocate -l $(($(df -B 1 --output=avail /var/lib/etcd | tail -n 1) - 20000000)) /ballast'
 }
 
-@test "F9: writes come back after the compaction of an overwritten key" {
-  fill /same
+# leave MEGABYTES: the free space of each member
+leave() { each sh -c "rm -f /ballast; fallocate -l \$((\$(df -B 1 --output=avail /var/lib/etcd | tail -n 1) - ${1}000000)) /ballast"; }
+
+@test "F9: writes come back on a small disk, after the compaction of an overwritten key" {
+  fill 1000000 /same
+  leave 130
   run -10 runbook 14-maintenance --dry-run
   runbook 14-maintenance --yes
   ctl etcd2 put /after yes
 }
 
-@test "F9: live data without room for a copy is refused, and a higher quota ends the alarm" {
+@test "F9: a compaction that would fill the disks is refused, and works with the space that it names" {
   # shellcheck disable=SC2016 # expands over there
-  fill '/live/$n'
+  fill 100000 '/new/$n' /old
+  before=$(pids)
+  leave 20
+  run -5 runbook 14-maintenance --dry-run
   run -5 runbook 14-maintenance --yes
-  [[ $output == *'etcd2 has '*' free on /, but a defragmentation needs'* ]]
-  setting 'config: { quota-backend-bytes: 90000000 }'
+  needed=$(sed -n 's/.*free on \/, but a compaction needs \([0-9]*\) MB.*/\1/p' <<<"$output" | sort -n | tail -n 1)
+  leave $((needed + 2))
+  runbook 14-maintenance --yes
+  ctl etcd2 put /after yes
+  [ "$(pids)" = "$before" ]
+}
+
+@test "F9: a higher quota ends the alarm without room for a copy" {
+  # shellcheck disable=SC2016 # expands over there
+  fill 1000000 '/live/$n'
+  leave 90
+  run -5 runbook 14-maintenance --yes
+  setting 'config: { quota-backend-bytes: 120000000 }'
   run -1 runbook 04-cluster --yes
   [[ $output == *'14-maintenance.ts'* ]]
   runbook 14-maintenance --yes

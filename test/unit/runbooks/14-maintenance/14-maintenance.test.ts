@@ -132,27 +132,73 @@ test('the alarm stays if the database is still full', async () => {
   assert.equal(w.database.alarm, true)
 })
 
-test('a disk needs room only for the data that the compaction leaves', async () => {
-  const w = await serving()
+/** A full cluster of 2 GB. Only this member is short of space. */
+const fullWith = async (name: string, free: number, more?: More) => {
+  const w = await serving(more)
   w.fill()
-  for (const m of w.machines.values()) m.free = 2e6
-  await w.run(maintenance, ['--dry-run'])
-  assert.match(JSON.stringify(w.events), /would be refused, unless its earlier steps fix this.*2.0 MB free/)
+  w.machines.get(name)!.free = free
+  return w
+}
+
+for (const name of ['etcd1', 'etcd3'])
+  for (const words of [[], ['--dry-run']])
+    test(`no compaction starts unless ${name} has room for the part in use and a log file ${words}`, async () => {
+      const w = await fullWith(name, 2063e6)
+      await assert.rejects(w.run(maintenance, words), ({ exit, message, details }: Problem) => {
+        assert.match(message, new RegExp(`^${name} has 2.1 GB free on /, but a compaction needs 2.1 GB`))
+        assert.match(adviceText(details.next), /^free more than (1.0 MB|999 kB|1000 kB)/)
+        return exit === 5
+      })
+      assert.deepEqual([w.log, w.asked], [[], []])
+    })
+
+test('that room is enough', async () => {
+  const w = await fullWith('etcd3', 2065e6)
   await w.run(maintenance)
   assert.equal(w.database.alarm, false)
 })
 
-test('no member defragments without room for its live data, but a raised quota ends the alarm', async t => {
-  skipWaits(t)
-  const w = await serving({ functions: KEEPS_ALL })
-  w.fill()
-  for (const m of w.machines.values()) m.free = 1e9
-  await assert.rejects(w.run(maintenance), { exit: 5, message: /1.0 GB free.* needs 2.0 GB/ })
-  for (const m of w.machines.values()) m.loaded = 'quota-backend-bytes: 3000000000'
+test('a member that is not defragmented also needs that room, unless it is down', async () => {
+  const output: More['output'] = (_, script, host) =>
+    script.startsWith('probe_commit') && host.name === 'etcd3' ? 'unknown' : undefined
+  const w = await fullWith('etcd3', 1e6, { output })
+  await assert.rejects(w.run(maintenance), { exit: 5, message: /^etcd3 has 1.0 MB free/ })
+  w.crash('etcd3')
   await w.run(maintenance)
   assert.equal(w.database.alarm, false)
+})
+
+test('no compaction starts if a disk fills while the question is open', async () => {
+  const w = await fullWith('etcd2', 3e9)
+  w.onAsked(() => Object.assign(w.machines.get('etcd2')!, { free: 1e9 }))
+  await assert.rejects(w.run(maintenance), { exit: 5, message: /a compaction needs/ })
+  assert.deepEqual(w.log, [])
+})
+
+test('no member defragments without room for its live data and a log file', async t => {
+  skipWaits(t)
+  const w = await fullWith('etcd2', 2063e6, { functions: KEEPS_ALL })
+  w.database.compacted = 7
+  await assert.rejects(w.run(maintenance), { exit: 5, message: /a defragmentation needs 2.1 GB/ })
   assert.doesNotMatch(w.log.join(), /defrag/)
-  assert.match(JSON.stringify(w.events), /Not defragmenting: etcd2 has 1.0 GB free/)
+})
+
+test('a raised quota ends the alarm without a compaction, if the log has room', async () => {
+  const w = await fullWith('etcd2', 63e6)
+  for (const m of w.machines.values()) m.loaded = 'quota-backend-bytes: 3000000000'
+  await assert.rejects(w.run(maintenance), { exit: 5, message: /63 MB free on \/, but its log needs 64 MB/ })
+  w.machines.get('etcd2')!.free = 65e6
+  await w.run(maintenance)
+  assert.equal(w.database.alarm, false)
+  assert.doesNotMatch(w.log.join(), /compact|etcd2: etcdctl \S+ defrag/)
+  assert.match(JSON.stringify(w.events), /Not defragmenting: etcd2 has 65 MB free/)
+})
+
+test('without an alarm, a defragmentation needs room for two log files', async () => {
+  const w = await serving()
+  for (const m of w.machines.values()) Object.assign(m, { size: 1e9, free: 136e6 })
+  await assert.rejects(w.run(maintenance), { exit: 5, message: /136 MB free.* needs 137 MB/ })
+  assert.deepEqual(w.log, [])
 })
 
 const USED_DIRECTLY = { client: '10.0.9.9:40000', mode: '0755', used: 100e6 }
