@@ -9,10 +9,18 @@ import { clientsOf } from './etcd/clients/endpoints.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { comparableHashes } from './etcd/cluster/data-comparison.ts'
 import { MOVE_DATA, tooLittleSpace, WAL_FILES } from './etcd/cluster/disk-space.ts'
+import { livenessOf } from './etcd/cluster/liveness.ts'
 import { writeJson } from './etcd/cluster/marker.ts'
 import { unlistedMembers } from './etcd/cluster/member-list.ts'
 import { fullDatabase, isFragmented, raiseQuota } from './etcd/cluster/quota.ts'
-import { inspect, inspectMember, inspectMembers, type Member, membersOf } from './etcd/cluster/state.ts'
+import {
+  type ClusterState,
+  inspect,
+  inspectMember,
+  inspectMembers,
+  type Member,
+  membersOf,
+} from './etcd/cluster/state.ts'
 import { corruptAlarm, isFull, isStalled, notServing } from './etcd/cluster/writes.ts'
 import { installedEtcd } from './etcd/install/release.ts'
 import { hostsOf } from './etcd/inventory/cluster.ts'
@@ -100,7 +108,7 @@ export default runbook(
       isOverQuota
         ? (await inspect(cluster)).members.map(member => noSpaceToRecover(member, mustCompact))
         : fragmented.map(noSpaceForCopy)
-    await check('Check the disk space of each member', noSpace())
+    await check('Check the disk space of each member', noSpace(), mustCompact && unreadDisks(state))
     const outage = fragmented[0] && keepsQuorum && neededByClients(run, fragmented[0])
     await run.checkRealRun('Check that quorum holds while a member pauses', outage)
     // A full cluster already refuses writes, and restarts would delay its recovery.
@@ -313,6 +321,21 @@ async function noSpaceToRecover(member: Member, compacts: boolean) {
   if (!member.status || (await isStalled(member))) return
   const [size, work] = compacts ? [member.status.used, 'a compaction'] : [0, 'its log']
   return tooLittleSpace(member, size, work, WAL_FILES / 2)
+}
+
+/** A member outside the inventory, or without ssh, also applies the compaction. `unknown` passes: it may have just lost power. */
+function unreadDisks(state: ClusterState) {
+  const unread = (state.lists[0]?.members ?? []).filter(
+    ({ id }) => !state.members.some(one => one.status?.id === id),
+  )
+  return unread.map(
+    async entry =>
+      (await livenessOf(state, entry)) === 'alive' &&
+      refused(`${entry.name} runs, but this run cannot read its free space`, {
+        because: 'a compaction can fill its disk',
+        next: `list ${entry.name} in the inventory at its current address, and repair ssh. Or switch it off. Then run the same command again`,
+      }),
+  )
 }
 
 /** etcd writes the new database next to the old database. A full cluster needs only the next log file. */

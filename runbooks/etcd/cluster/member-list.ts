@@ -1,5 +1,5 @@
 import { validUrls } from '../../../lib/steps/answers.ts'
-import { type Host, onAll } from '../../../lib/steps/host.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
@@ -119,29 +119,6 @@ export const hostAt = (
 export const closedPeerUrls = async (from: Host, entries: ListedMember[]): Promise<string[]> => {
   const targets = entries.flatMap(({ peerUrls }) => peerUrls).map(probeTarget)
   return linesOf(await from.output(sh`probe_ports ${targets}`)).filter(line => !line.endsWith(' open'))
-}
-
-/**
- * Whether another member has a connection to this member. etcd's metrics can keep the link to a dead machine for minutes.
- * So the member must also report its status, or answer at its peer port. A failed probe keeps the link.
- */
-export const isConnected = async ({ members }: ClusterState, entry: ListedMember): Promise<boolean> => {
-  const peers = members.filter(({ status }) => status)
-  if (!peers.some(({ status }) => status!.links.includes(entry.id))) return false
-  if (peers.some(({ status }) => status!.id === entry.id)) return true
-  const closed = await onAll(peers, peer => closedPeerUrls(peer, [entry]))
-  return closed.some(urls => urls.length < entry.peerUrls.length)
-}
-
-/** False for a learner, and for a member that is down or never started. Such a member blocks every join. */
-export const votes = async (state: ClusterState, entry: ListedMember): Promise<boolean> =>
-  !entry.isLearner && entry.name !== '' && isConnected(state, entry)
-
-/** The members that vote, although the inventory does not list them. */
-export const unlistedVoters = async (state: ClusterState): Promise<ListedMember[]> => {
-  const entries = unlistedMembers(state)
-  const isVoting = await Promise.all(entries.map(entry => votes(state, entry)))
-  return entries.filter((_, at) => isVoting[at])
 }
 
 /** The option that makes `etcdctl` on any member ask this member. */

@@ -2,6 +2,7 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
+import { notDead } from './liveness.ts'
 import { listEntry, peerEndpoint, probeTarget } from './member-list.ts'
 import { linksWithoutLeader } from './member-status.ts'
 import { type ClusterState, type Member, quorum, runsWithoutData, serving } from './state.ts'
@@ -61,24 +62,21 @@ const cutLinksOf = async (state: ClusterState): Promise<CutLink[]> => {
 const countVoters = ({ lists, members }: ClusterState): number =>
   (lists[0]?.members.filter(({ isLearner }) => !isLearner) ?? members).length
 
-/** The IDs of connected members that this run cannot read, for example because ssh fails. */
-const unreadPeers = async (state: ClusterState): Promise<Set<string>> => {
-  const read = await onAll(reachable(state.members), async one => one.status ?? linksWithoutLeader(one))
-  const links = serving(state).flatMap(({ status }) => status!.links)
-  return new Set(links.filter(id => !read.some(one => one?.id === id)))
-}
-
 /**
  * Whether a majority commits a write. A reported leader does not prove that: disks can hang, and raft logs can conflict.
- * A member that cannot be asked counts if it has a leader or is connected, so a failed read never allows a restore.
+ * A member that cannot be asked counts if it has a leader or is not `dead`, so a failed read never allows a restore.
  * It starts etcdctl on each member. Ask it only after something else has shown a fault.
  */
 export const hasQuorum = async (state: ClusterState): Promise<boolean> => {
   const stalled = await hostsWhere(serving(state), isStalled)
   if (!stalled.length)
     return serving(state).length > 0 || (await hostsWhere(state.members, hasLeader)).length > 0
-  const mayCommit = serving(state).length - stalled.length + (await unreadPeers(state)).size
-  return mayCommit >= quorum(countVoters(state))
+  const needed = quorum(countVoters(state))
+  // One commit proves a live majority. But if a majority is stalled, only a restore repairs the cluster.
+  if ((await hostsWhere(serving(state), commits)).length) return countVoters(state) - stalled.length >= needed
+  const read = await onAll(reachable(state.members), async one => one.status ?? linksWithoutLeader(one))
+  const unread = notDead(serving(state)).filter(id => !read.some(one => one?.id === id))
+  return serving(state).length - stalled.length + unread.length >= needed
 }
 
 /** Tests each member with a raft entry, and each link with a connection. */

@@ -11,6 +11,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { readAlarms } from './etcdctl-json.ts'
+import { notDead } from './liveness.ts'
 import { reportsNoLeader } from './member-status.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
 
@@ -54,8 +55,8 @@ export const hasLeader = async (member: Member): Promise<boolean> => {
   const { status, isActive, cluster } = member
   if (!status) return isActive && !(await reportsNoLeader(member)) && commits(member)
   if (!status.isLearner) return true
-  // A learner starts no election, so it reports its last leader for ever. It needs a link to a member that could lead.
-  return status.links.length > (await hostsWhere(reachable(cluster.members), reportsNoLeader)).length
+  // A learner starts no election, so it reports its last leader for ever. It needs a peer that is not `dead`, and could lead.
+  return notDead([member]).length > (await hostsWhere(reachable(cluster.members), reportsNoLeader)).length
 }
 
 /** The member is down, a learner, stalled, unreadable or far behind. Check all members before work that pauses one member. */

@@ -6,7 +6,8 @@ import { queryEndpoint } from '../cluster/endpoint.ts'
 import type { EndpointStatus } from '../cluster/etcdctl-json.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { lostPeerAddresses, newAddress } from '../cluster/identity.ts'
-import { clientUrl, listEntry, unlistedVoters } from '../cluster/member-list.ts'
+import { notDead, unlistedVoters } from '../cluster/liveness.ts'
+import { clientUrl, listEntry } from '../cluster/member-list.ts'
 import { hasQuorum, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, serving, startupTask } from '../cluster/state.ts'
 import { membersToResume } from '../cluster/unfinished-operation.ts'
@@ -93,7 +94,7 @@ const diagnoseMember = async (host: Member) => {
 const servesWithoutSsh = async (member: Member): Promise<boolean> => {
   const entry = listEntry(member)
   if (!member.unreachable || !entry || entry.isLearner) return false
-  const peer = member.cluster.members.find(({ status }) => status?.links.includes(entry.id))
+  const peer = member.cluster.members.find(one => notDead([one]).includes(entry.id))
   const request = sh`etcdctl_at ${clientUrl(member)} --command-timeout=$((2 * PROBE_TIMEOUT))s alarm list >/dev/null && echo serves`
   return (await peer?.output(request)) === 'serves'
 }

@@ -5,11 +5,11 @@ import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import type { ListedMember, MemberList } from '../cluster/etcdctl-json.ts'
 import { isIn } from '../cluster/identity.ts'
+import { livenessOf } from '../cluster/liveness.ts'
 import {
   hasNameOfCopy,
   hasNewPeerAddress,
   hostOf,
-  isConnected,
   listEntry,
   probeTarget,
   UPDATE_INVENTORY,
@@ -41,15 +41,12 @@ const missingEntries = (state: ClusterState): ListedMember[] => {
     .filter(({ id }, at, all) => at === all.findIndex(entry => entry.id === id))
 }
 
-/** The members that serve at another address than the inventory has. */
-const runningElsewhere = async ({ members }: ClusterState): Promise<Member[]> =>
-  members.some(member => member.isBootstrapping)
-    ? []
-    : hostsWhere(
-        members,
-        member =>
-          !member.status && hasNewPeerAddress(member) && isConnected(member.cluster, listEntry(member)!),
-      )
+/** The members that may serve at another address than the inventory has. `unknown` counts, or a restore could start a second cluster. */
+const runningElsewhere = async (state: ClusterState): Promise<Member[]> => {
+  if (state.members.some(member => member.isBootstrapping)) return []
+  const moved = state.members.filter(member => !member.status && hasNewPeerAddress(member))
+  return hostsWhere(moved, async member => (await livenessOf(state, listEntry(member)!)) !== 'dead')
+}
 
 /** Whether a member list is known, and the inventory has the machine of each member. It may list more machines. */
 export const listsEveryMember = async (state: ClusterState): Promise<boolean> =>

@@ -1,8 +1,8 @@
 import { type Advice, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import { command, commandLine } from '../../../lib/util/quote.ts'
-import { linesOf } from '../../../lib/util/text.ts'
+import { linesOf, names } from '../../../lib/util/text.ts'
 import { keysInKnownNamespaces, listedNamespaces, patroniPrefixes } from '../../etcd/clients/patroni.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { wrapperFile } from '../../etcd/inventory/paths.ts'
@@ -64,8 +64,13 @@ const ifUsed = (uses: PatroniUse[], sentence: string) => {
 /** Asks for the cluster's name before a restore. A pause of Patroni does not help, because the restore also sets it back. */
 export async function confirmRestore(run: RestoreRun, question: string) {
   const { cluster, report } = run
+  const empty = reachable((await inspect(cluster)).members).filter(member => !member.hasData)
+  const stayOff = `\nIf this replaces lost machines of ${names(empty)}, those must stay off. Otherwise two clusters can run.`
   const ask = (text: string) =>
-    confirmSetAside(run, cluster.members, { question: text, kept: 'the snapshot' })
+    confirmSetAside(run, cluster.members, {
+      question: empty.length ? text + stayOff : text,
+      kept: 'the snapshot',
+    })
   await report(bringsBackAccess(cluster))
   const use = await patroniUse(cluster)
   // With --keep, the member that has answered may have other keys than the data that stays.

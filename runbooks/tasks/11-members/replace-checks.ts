@@ -16,14 +16,12 @@ import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { isRevoked } from '../../etcd/cluster/former-members.ts'
 import { differentHistories, notCompared } from '../../etcd/cluster/histories.ts'
 import { isOutsider } from '../../etcd/cluster/identity.ts'
+import { livenessOf, unlistedVoters, votes } from '../../etcd/cluster/liveness.ts'
 import {
   hasNewPeerAddress,
-  isConnected,
   listEntry,
   UPDATE_INVENTORY,
   unlistedMembers,
-  unlistedVoters,
-  votes,
 } from '../../etcd/cluster/member-list.ts'
 import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
 import { canBeReplaced, cutOffFrom, healthyWithout, readQuorum } from '../../etcd/cluster/quorum.ts'
@@ -180,10 +178,10 @@ async function otherMachine(member: Member): Promise<Problem | undefined> {
   const { name, cluster, hasData, leftAt, operationMarker } = member
   const entry = listEntry(member)
   if (entry && !hasNewPeerAddress(member)) return
-  // It was removed by hand or by an interrupted run, or it cannot start at its new address.
+  // It was removed by hand or by an interrupted run, or it cannot start at its new address. Its old address is then `unknown`.
   const wasMember =
     (hasData || operationMarker !== undefined) && !leftAt && !(await isRevoked(cluster, member))
-  if (wasMember && !(entry && (await isConnected(cluster, entry)))) return
+  if (wasMember && !(entry && (await livenessOf(cluster, entry)) === 'alive')) return
   return refused(`Not replacing ${name}: the cluster has no such member at ${member.peerAddress}`, {
     next: [UPDATE_INVENTORY, 'Otherwise add or move the member:', runbookCommand('11-members')],
   })

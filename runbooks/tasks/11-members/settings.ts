@@ -3,7 +3,8 @@ import { except, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import { newAddress } from '../../etcd/cluster/identity.ts'
-import { isConnected, listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { livenessOf } from '../../etcd/cluster/liveness.ts'
+import { listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
 import { pendingSettings } from '../../etcd/service/pending-settings.ts'
 
@@ -14,13 +15,13 @@ const OWN_SETTINGS = /^(listen|advertise)-.*-urls$|^quota-backend-bytes$/
 /** All keys of etcd.config, but no port, style or version. */
 const ANY_FLAG = /^[^.]+$/
 
-/** While a member is down, no other runbook can apply a setting. So the repair does not wait for that. */
+/** While a member is down, no other runbook can apply a setting. So the repair does not wait for that. `unknown` counts as down. */
 export async function allowedSettings({ cluster }: Run): Promise<RegExp> {
   const state = await inspect(cluster)
-  const connected = await Promise.all(unlistedMembers(state).map(entry => isConnected(state, entry)))
+  const unlisted = await Promise.all(unlistedMembers(state).map(entry => livenessOf(state, entry)))
   const isDown =
     state.members.some(member => listEntry(member) && !(member.status && member.hasData)) ||
-    connected.includes(false)
+    unlisted.some(liveness => liveness !== 'alive')
   return isDown ? ANY_FLAG : OWN_SETTINGS
 }
 

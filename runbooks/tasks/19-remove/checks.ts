@@ -1,7 +1,8 @@
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { CORRECT_ADDRESS } from '../../etcd/cluster/identity.ts'
-import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
+import { livenessOf } from '../../etcd/cluster/liveness.ts'
+import { listEntry } from '../../etcd/cluster/member-list.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
@@ -22,7 +23,7 @@ export const notThisMember = (member: Member): Problem | undefined => {
       })
 }
 
-/** A name in --without is not a host that is gone. */
+/** A name in --without is not a host that is gone. `unknown` is refused too. */
 export const notGone = async (state: ClusterState, name: string): Promise<Problem | undefined> => {
   if (!hostsOf<Host>(state).some(host => host.name === name && host.unreachable))
     return refused(`${name} is not an unreachable host of ${state.name}`, {
@@ -30,9 +31,13 @@ export const notGone = async (state: ClusterState, name: string): Promise<Proble
     })
   const member = state.members.find(member => member.name === name)
   const entry = member && listEntry(member)
-  if (entry && (await isConnected(state, entry)))
-    return refused(`etcd still runs on ${name}`, {
-      because: 'the cluster could accept writes after the last backup',
-      next: `repair ssh on ${name}, or switch that machine off`,
-    })
+  const liveness = entry ? await livenessOf(state, entry) : 'dead'
+  if (liveness === 'dead') return
+  return refused(`etcd ${liveness === 'alive' ? 'still runs' : 'may still run'} on ${name}`, {
+    because: 'the cluster could accept writes after the last backup',
+    next: [
+      `repair ssh on ${name}, or switch that machine off. If this refusal stays, remove ${name} from the inventory, and run:`,
+      runbookCommand('11-members'),
+    ],
+  })
 }

@@ -166,12 +166,15 @@ for (const [message, cause, ...words] of REFUSALS)
     assert.deepEqual([w.log, w.asked], [[], []])
   })
 
-test('19 accepts a dead member in --without, although the metrics keep its link', async () => {
+test('19 refuses a member in --without while a peer has a link to it, although its port is silent', async () => {
   const w = await running()
   w.switchOff(ETCD3)
   w.forge((_, query, answer) =>
     query.endsWith('probe_ports 10.0.0.13/2380') ? '10.0.0.13/2380 filtered' : answer,
   )
+  await assert.rejects(w.run(remove, ['--without', 'etcd3']), { exit: 5, message: /may still run on etcd3/ })
+  assert.deepEqual(w.log, [])
+  w.crash('etcd3')
   await w.run(remove, ['--without', 'etcd3'])
   assert.match(w.state(), /etcd1\.etcd\.removed-\w+\/member/)
 })

@@ -24,6 +24,8 @@ const availability = (cluster: ClusterReading): string => {
   // Without a leader there is no member list, and a mistaken `member add` may have raised the quorum.
   if (!serving && voters === 1) return 'No member serves'
   if (!serving) return `No member serves. Quorum needs ${needed} of ${voters}`
+  if (serving < needed && cluster.quorum.healthy.length)
+    return `${serve} and commit${serving === 1 ? 's' : ''} writes. So other members run too, but cannot be queried`
   if (serving < needed) return `Only ${serve}. Quorum needs ${needed}, so the cluster accepts no writes`
   if (alarms.length)
     return `${serve} reads. The alarm ${listed([...new Set(alarms.map(({ type }) => type))])} stops writes`

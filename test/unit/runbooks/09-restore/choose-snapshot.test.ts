@@ -7,7 +7,7 @@ import { findById } from '../../../../runbooks/etcd/backup/catalog.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
-import { stopAll } from '../promises/fixture.ts'
+import { lose, stopAll } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 
 type World = ReturnType<typeof restorable>
@@ -146,4 +146,17 @@ test('a member cannot claim the ID of a copy in restic or on this machine', () =
   assert.equal(findById(copy.resticId, all), copy)
   assert.equal(findById(good.sha256, all), local)
   assert.throws(() => findById('cccccccc', all), { exit: 5 })
+})
+
+test('the question says that old machines must stay off, but only if a member is empty', async () => {
+  for (const empty of [[], ['etcd2', 'etcd3']]) {
+    const w = restorable()
+    backup(w, 'etcd1', 20, {})
+    lose(w, ...empty)
+    await w.restore(LATEST)
+    assert.equal(
+      /lost machines of (.*), those must stay off/.exec(w.asked.join())?.[1],
+      empty.join(', ') || undefined,
+    )
+  }
 })

@@ -168,6 +168,21 @@ test('a member that is not defragmented also needs that room, unless it is down'
   assert.equal(w.database.alarm, false)
 })
 
+test('no compaction starts while a member runs whose disk cannot be read', async () => {
+  const w = await fullWith('etcd3', 1e6)
+  w.switchOff(cluster().members[2]!.machine)
+  const words = ['--without', 'etcd3']
+  await assert.rejects(w.run(maintenance, words), {
+    exit: 5,
+    message: /etcd3 runs, but this run cannot read/,
+  })
+  assert.deepEqual(w.log, [])
+  // It has lost power, and the metrics keep its link.
+  w.forge((_, query, answer) => (query.endsWith('10.0.0.13/2380') ? '10.0.0.13/2380 filtered' : answer))
+  await w.run(maintenance, words)
+  assert.equal(w.database.alarm, false)
+})
+
 test('no compaction starts if a disk fills while the question is open', async () => {
   const w = await fullWith('etcd2', 3e9)
   w.onAsked(() => Object.assign(w.machines.get('etcd2')!, { free: 1e9 }))

@@ -291,7 +291,11 @@ export const ROWS: Record<string, Row[]> = {
     },
     {
       claim: 'it pauses no member to compare the data',
-      given: after(w => w.fill(), 'a member that the inventory lacks'),
+      given: after(
+        w => w.fill(),
+        w => w.crash('etcd3'),
+        'a member that the inventory lacks',
+      ),
       words: ['--compare'],
       changesOnly: FREES_SPACE,
       thenRefuses: /has a member etcd3/,

@@ -39,10 +39,12 @@ test('with an old pki/, 08-backup --now does not start an unmanaged etcd-backup.
   assert.doesNotMatch(w.log.join(), /systemctl start/)
 })
 
-test('with an unlisted member, 14-maintenance clears NOSPACE, and refuses without the alarm', async () => {
+test('with an unlisted member, 14-maintenance clears NOSPACE once that member is off', async () => {
   const w = await freshCluster()
   assert.match(await refusal(w, maintenance, [], withoutLast(w)), /has a member etcd3/)
   w.fill()
+  assert.match(await refusal(w, maintenance, [], withoutLast(w)), /cannot read its free space/)
+  w.crash('etcd3')
   await w.run(maintenance, [], withoutLast(w))
   assert.equal(w.database.alarm, false)
 })

@@ -19,7 +19,16 @@ const CASES: [string, Hosts, RegExp][] = [
   ['all serve', {}, /^healthy, follower: 3 of 3 members serve. The cluster tolerates 1 failure$/],
   ['one is down', { etcd3: DOWN }, /^degraded, down: 2 of 3 members serve. One more failure stops writes$/],
   ['one is stalled', { etcd3: { outputs: { probe_commit: 'stalled' } } }, /^degraded, follower: 2 of 3/],
-  ['two are down', { etcd2: DOWN, etcd3: DOWN }, /Only 1 of 3 members serves. Quorum needs 2, so/],
+  [
+    'two are down',
+    { etcd1: { outputs: { probe_commit: 'unknown' } }, etcd2: DOWN, etcd3: DOWN },
+    /Only 1 of 3 members serves. Quorum needs 2, so/,
+  ],
+  [
+    'two accept no new connection, but the third commits',
+    { etcd2: NO_SSH, etcd3: NO_SSH },
+    /: 1 of 3 members serves and commits writes. So other members run too/,
+  ],
   ['no leader', { ...onAllMembers(DOWN), etcd3: NO_LEADER }, /^degraded, no leader: No member serves/],
   ['none answers', { ...onAllMembers(DOWN), etcd3: NO_SSH }, /^down, unreachable: No member serves/],
   ['none is reachable', onAllMembers(NO_SSH), /^down, .* the state of the cluster is unknown$/],

@@ -1,0 +1,37 @@
+import { onAll } from '../../../lib/steps/host.ts'
+import type { ListedMember } from './etcdctl-json.ts'
+import { closedPeerUrls, unlistedMembers } from './member-list.ts'
+import type { ClusterState, Member } from './state.ts'
+
+// Whether a member of the member list runs, also if this run cannot read its host.
+
+/**
+ * `unknown`: a peer has a link to the member, but no peer can open a new connection. etcd keeps the link to a dead machine
+ * for minutes, and a firewall can block only new connections. So each caller must choose the safe side.
+ */
+export type Liveness = 'alive' | 'dead' | 'unknown'
+
+/** The IDs that are not `dead` for these members. It needs no member list. */
+export const notDead = (witnesses: Member[]): string[] => [
+  ...new Set(witnesses.flatMap(({ status }) => status?.links ?? [])),
+]
+
+/** As the members with a leader see it. */
+export const livenessOf = async ({ members }: ClusterState, entry: ListedMember): Promise<Liveness> => {
+  const witnesses = members.filter(({ status }) => status)
+  if (!notDead(witnesses).includes(entry.id)) return 'dead'
+  if (witnesses.some(({ status }) => status!.id === entry.id)) return 'alive'
+  const closed = await onAll(witnesses, witness => closedPeerUrls(witness, [entry]))
+  return closed.some(urls => urls.length < entry.peerUrls.length) ? 'alive' : 'unknown'
+}
+
+/** A member that does not vote blocks every join. `unknown` counts as no vote, so no step relies on that member. */
+export const votes = async (state: ClusterState, entry: ListedMember): Promise<boolean> =>
+  !entry.isLearner && entry.name !== '' && (await livenessOf(state, entry)) === 'alive'
+
+/** The members that vote, although the inventory does not list them. */
+export const unlistedVoters = async (state: ClusterState): Promise<ListedMember[]> => {
+  const entries = unlistedMembers(state)
+  const isVoting = await Promise.all(entries.map(entry => votes(state, entry)))
+  return entries.filter((_, at) => isVoting[at])
+}
