@@ -1,5 +1,4 @@
-import { isIP } from 'node:net'
-import { asName } from '../steps/answers.ts'
+import { asName, validAddresses } from '../steps/answers.ts'
 import type { Host } from '../steps/host.ts'
 import { sh } from '../steps/script.ts'
 
@@ -7,8 +6,8 @@ import { sh } from '../steps/script.ts'
 export const addressesOf = async (host: Host) => {
   const lines = (await host.output('ip -o addr show || read_failed ip 127')) ?? ''
   return [...lines.matchAll(/^\d+: (\S+)\s+inet6? ([^/\s]+)\/?(\d*)/gm)].flatMap(
-    ([, name = '', address = '', prefix = '']) =>
-      isIP(address) ? { interface: asName(name), address, prefix } : [],
+    ([, name = '', word = '', prefix = '']) =>
+      validAddresses([word]).map(address => ({ interface: asName(name), address, prefix })),
   )
 }
 
@@ -32,4 +31,4 @@ export const listeners = async (host: Host, onlyPort?: number) => {
 
 /** The source address of a connection from this host to `address`. Undefined without a route. */
 export const sourceTowards = async (host: Host, address: string): Promise<string | undefined> =>
-  (await host.output(sh`ip -o route get ${address}`))?.match(/(?<= src )\S+/g)?.find(isIP)
+  validAddresses((await host.output(sh`ip -o route get ${address}`))?.match(/(?<= src )\S+/g))[0]

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net'
 import { attempt } from '../util/functions.ts'
 
 // What a host answers is data. Check its form where it is read: quoting does not stop an option or a `../`.
@@ -44,8 +45,20 @@ export const asWord = (value: unknown): string =>
 /** Like `asWord`, but the result is also neither a path nor a list. A usual name stays as it is. */
 export const asName = (value: unknown): string => asWord(value).replace(/[%=,/]/g, '?')
 
-/** The URLs in a list that have only a scheme, a host and a port. */
+/** The first 16 URLs in a list that have only a scheme, a host and a port. */
 export const validUrls = (urls: unknown): string[] =>
   [urls]
     .flat()
     .filter((url): url is string => hasForm(url, /^"\w+:\/\/[\w[][\w.:\]-]*"$/) && URL.canParse(`${url}`))
+    .slice(0, 16)
+
+/**
+ * The first eight IP addresses among these words, with IPv6 as in RFC 5952. Each can become a firewall rule.
+ * It leaves out a zone, an unspecified address, and IPv4 inside IPv6, which programs spell in different ways.
+ */
+export const validAddresses = (words: readonly string[] | null = []): string[] => {
+  const addresses = (words ?? [])
+    .filter(word => isIP(word) && !word.includes('%'))
+    .map(word => (isIP(word) === 4 ? word : new URL(`http://[${word}]`).hostname.slice(1, -1)))
+  return [...new Set(addresses)].filter(one => !/^0\.|^::(ffff:)?\w+:\w+$|^::$/.test(one)).slice(0, 8)
+}

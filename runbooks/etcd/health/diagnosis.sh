@@ -21,7 +21,7 @@ open_files() { # UNIT: prints the number of open files of its main process, and 
 
 busiest_client() { # PORT: prints the address with the most connections to this port
   ss -Htn "sport = :$1" | tr -d '[]' | awk '
-    { sub(/:[0-9]+$/, "", $5) }
+    { gsub(/^::ffff:|:[0-9]+$/, "", $5) }
     ++connections[$5] > most { most = connections[$5]; client = $5 }
     END { print client }'
 }

@@ -1,6 +1,6 @@
-import { isIP } from 'node:net'
 import type { Advice } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { validAddresses } from '../../../lib/steps/answers.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import type { Member } from '../cluster/state.ts'
 import { UNIT } from '../inventory/paths.ts'
@@ -20,12 +20,12 @@ export const fileShortage = async (member: Member): Promise<FileShortage | undef
   if (!open || !limit) return
   const isAtLimit = open >= limit - RESERVED
   if (!isAtLimit && open <= limit * HIGH_SHARE) return
-  const client = (await member.output(sh`busiest_client ${clientPort}`)) ?? ''
+  const [client] = validAddresses((await member.output(sh`busiest_client ${clientPort}`))?.split('\n'))
   return {
     isAtLimit,
     why: `${isAtLimit ? 'accepts' : 'may soon accept'} no new clients: etcd has ${open} open files, and its limit is ${limit}`,
     next: [
-      `if a client leaks connections, restart it.${isIP(client) ? ` Most come from ${client}.` : ''} To list them:`,
+      `if a client leaks connections, restart it.${client ? ` Most come from ${client}.` : ''} To list them:`,
       onHost(member, `ss -tn sport = :${clientPort}`),
     ],
   }

@@ -1,7 +1,6 @@
-import { isIP } from 'node:net'
 import { warning } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
-import { asWord } from '../../../lib/steps/answers.ts'
+import { asWord, validAddresses } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Loss } from '../../../lib/steps/losses.ts'
 import { linesOf, listedFew } from '../../../lib/util/text.ts'
@@ -37,8 +36,8 @@ export function otherVirtualIps(config = ''): string[] {
   const blocks = config.replace(/[#!].*/g, '').split('}')
   return blocks
     .flatMap(block => linesOf(block.split(/(?:virtual|static)_ipaddress(?:_excluded)?\s*\{/)[1]))
-    .map(line => line.trim().split(/[\s/]/)[0]!)
-    .filter(address => isIP(address) && address !== managedVirtualIp(config))
+    .flatMap(line => validAddresses(line.trim().split(/[\s/]/, 1)))
+    .filter(address => address !== managedVirtualIp(config))
 }
 
 /** What ends if haproxy.cfg changes from `before` to `after`. */

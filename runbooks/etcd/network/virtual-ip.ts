@@ -1,12 +1,12 @@
-import { isIP } from 'node:net'
 import { failed, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { addressesOf, interfaceWith } from '../../../lib/resources/network.ts'
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
+import { validAddresses } from '../../../lib/steps/answers.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { linesOf, listed } from '../../../lib/util/text.ts'
+import { listed } from '../../../lib/util/text.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { keepalivedConfig, keepalivedUnit } from '../inventory/paths.ts'
 
@@ -91,22 +91,20 @@ ip -o neigh show to ${virtualIp} | grep "$state" | grep -o 'lladdr [^ ]*'`)
   })
 }
 
-/** A peer in keepalived.conf is no longer in the inventory, but its HAProxy still runs. No runbook logs in there. */
-export const formerPeers = async (host: Host): Promise<Problem[]> => {
+/** A peer in keepalived.conf is no longer in the inventory, but its HAProxy still runs. This host chose the address, so no advice has it. */
+export const formerPeer = async (host: Host): Promise<Problem | undefined> => {
   const { loadBalancers, haproxy } = host.cluster
-  const [, peers] = /unicast_peer \{([^}]{0,2000})/.exec((await host.text(keepalivedConfig)) ?? '') ?? []
-  const current = (await onAll(reachable(loadBalancers), addressesOf)).flat()
-  const former = (peers?.match(/\S+/g) ?? []).filter(
-    peer => isIP(peer) && ![...loadBalancers, ...current].some(({ address }) => address === peer),
+  const [, peers] = /^ *unicast_peer \{([^}]{0,2000})/m.exec((await host.text(keepalivedConfig)) ?? '') ?? []
+  const current = [...loadBalancers, ...(await onAll(reachable(loadBalancers), addressesOf)).flat()]
+  const former = validAddresses(peers?.match(/\S+/g)).filter(
+    peer => !current.some(one => one.address === peer),
   )
-  const answers = former.length
-    ? await host.output(sh`probe_ports ${former.map(peer => `${peer}/${haproxy.port}`)}`)
-    : ''
-  return former
-    .filter(peer => linesOf(answers).includes(`${peer}/${haproxy.port} open`))
-    .map(peer =>
-      warning(`The former load balancer at ${peer} still runs, and may also take the virtual IP`, {
-        next: ['after this run, stop it there as root:', command`systemctl disable --now keepalived haproxy`],
-      }),
-    )
+  const targets = former.map(peer => `${peer}/${haproxy.port}`)
+  if (!targets.length || !/ open$/m.test((await host.output(sh`probe_ports ${targets}`)) ?? '')) return
+  return warning('A former load balancer still runs, and may also take the virtual IP', {
+    next: [
+      'after this run, log in as root to the machine that you removed from the inventory, and run:',
+      command`systemctl disable --now keepalived haproxy`,
+    ],
+  })
 }

@@ -14,7 +14,7 @@ import { keepalivedValues } from '../../etcd/network/keepalived-config.ts'
 import { keepalivedLosses, otherVirtualIps } from '../../etcd/network/other-services.ts'
 import {
   configuredVirtualIp,
-  formerPeers,
+  formerPeer,
   runsKeepalived,
   standbyFirst,
   virtualIpNotOnOneHost,
@@ -56,7 +56,7 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
     'Check that new load balancers serve clients',
     starting.length > 0 && retryDuringStartup(run, () => starting.map(servesNoClients)),
   )
-  await run.report(hosts.map(formerPeers))
+  await run.report(hosts.map(formerPeer))
   await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')])
   // Before the start, because the example configuration of RHEL's package would claim other addresses.
   await rolling('Configure keepalived', hosts, keepalivedSettings, service)

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
+import { validAddresses } from '../../../../lib/steps/answers.ts'
 import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { newAddress } from '../../cluster/identity.ts'
@@ -31,16 +32,19 @@ async function oldPeers(host: Host) {
   const kept = [...unlistedMembers(state), ...state.members.filter(one => isMove && one.hasData)]
   if (!kept.length) return []
   return [...(await installedRules(host)).matchAll(/(?:saddr|from) (\S{1,45}) .{1,80}peers: ([\w.-]+)/g)]
-    .map(([, address = '', label = '']) => ({ address, label }))
-    .filter(({ address, label }) => isIP(address) && kept.some(({ name }) => name === label))
+    .filter(([, , label]) => kept.some(({ name }) => name === label))
+    .flatMap(([, word = '', label = '']) => validAddresses([word]).map(address => ({ address, label })))
 }
 
 /** A member that leaves or is replaced votes until its removal. So new members must allow it too. */
 function leavingPeers(state: ClusterState) {
   const replaced = state.members.filter(hasNewPeerAddress).map(member => listEntry(member)!)
-  return [...unlistedMembers(state), ...replaced]
-    .flatMap(({ peerUrls }) => peerUrls.map(hostIn))
-    .filter(address => isIP(address) && !state.members.some(one => ipAddressesOf(one).includes(address)))
+  const known = state.members.flatMap(ipAddressesOf)
+  // ufw fails on an IPv6 rule if IPv6 is off.
+  return validAddresses(
+    [...unlistedMembers(state), ...replaced].flatMap(({ peerUrls }) => peerUrls.map(hostIn)),
+  )
+    .filter(address => !known.includes(address) && known.some(one => isIP(one) === isIP(address)))
     .map(address => ({ address, label: 'in the member list' }))
 }
 

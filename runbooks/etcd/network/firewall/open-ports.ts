@@ -1,4 +1,4 @@
-import { isIP } from 'node:net'
+import { validAddresses } from '../../../../lib/steps/answers.ts'
 import { type ClusterSpec, type HostSpec, hostsOf, ipAddressesOf } from '../../inventory/cluster.ts'
 import { isInNetwork } from '../../inventory/formats.ts'
 
@@ -66,7 +66,7 @@ sshd -T 2>/dev/null | grep '^port ' || :`
 
 /** The ssh ports in the output of PRINT_SSH. The source of this run is allowed, even if `firewall.ssh` does not list it. */
 export const sshPorts = ({ firewall }: ClusterSpec, output = '', defaultPort = 22): OpenPort[] => {
-  const source = output.match(/(?<=^connection )[^\s%]+/gm)?.find(isIP)
+  const [source] = validAddresses(output.match(/(?<=^connection )[^\s%]+/gm))
   const found = [...output.matchAll(/^(?:connection .*|port) (\d+)$/gm)].map(([, port]) => Number(port))
   const ports = found.length ? [...new Set(found)].sort((a, b) => a - b) : [defaultPort]
   const from = listedSources(firewall.ssh)

@@ -5,7 +5,7 @@ import { MANAGED } from '../../../../lib/resources/files.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { keepalivedValues } from '../../../../runbooks/etcd/network/keepalived-config.ts'
 import {
-  formerPeers,
+  formerPeer,
   standbyFirst,
   virtualIpNotOnOneHost,
 } from '../../../../runbooks/etcd/network/virtual-ip.ts'
@@ -86,13 +86,17 @@ test('the holder of the virtual IP reloads last', async () => {
   assert.deepEqual(await order(SET_UP), ['lb1', 'lb2'])
 })
 
-test('a former peer is named only while its HAProxy still runs', async () => {
-  const { loadBalancers } = await answering({
-    'lb1 text': 'unicast_peer {\n 10.0.0.22\n 10.0.0.13\n 10.0.0.14\n -x\n }',
-    'lb1 output probe_ports 10.0.0.13/2379 10.0.0.14/2379': '10.0.0.13/2379 open\n10.0.0.14/2379 filtered',
-  })
-  assert.deepEqual(
-    (await formerPeers(loadBalancers[0]!)).map(({ message }) => message),
-    ['The former load balancer at 10.0.0.13 still runs, and may also take the virtual IP'],
-  )
+test('a former peer is reported only while its HAProxy still runs, and never with its address', async () => {
+  const warning = async (text: string, answer: string) => {
+    const { loadBalancers } = await answering({
+      'lb1 text': text,
+      'lb1 output probe_ports 10.0.0.13/2379 10.0.0.14/2379': `10.0.0.13/2379 ${answer}\n10.0.0.14/2379 filtered`,
+    })
+    const problem = await formerPeer(loadBalancers[0]!)
+    return problem && JSON.stringify([problem.message, problem.details])
+  }
+  const peers = 'unicast_peer {\n 10.0.0.22\n 10.0.0.13\n 10.0.0.14\n -x\n ::1%text\n }'
+  assert.match((await warning(peers, 'open'))!, /^\D*former load balancer still runs\D*$/)
+  assert.equal(await warning(peers, 'refused'), undefined)
+  assert.equal(await warning(`# ${peers}`, 'open'), undefined)
 })

@@ -20,7 +20,7 @@ import { installedRules } from '../../../../runbooks/etcd/network/firewall/in-us
 import { backendsDown } from '../../../../runbooks/etcd/network/haproxy.ts'
 import { fallbackAddress } from '../../../../runbooks/etcd/network/haproxy-config.ts'
 import { hostname } from '../../../../runbooks/etcd/network/hostnames.ts'
-import { formerPeers, virtualIpInUse } from '../../../../runbooks/etcd/network/virtual-ip.ts'
+import { formerPeer, virtualIpInUse } from '../../../../runbooks/etcd/network/virtual-ip.ts'
 import { wrongDnsRecords } from '../../../../runbooks/etcd/service/dns-srv.ts'
 import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
 import { incompatibleSetting, passwordsAtRisk, v2Keys } from '../../../../runbooks/tasks/10-upgrade/checks.ts'
@@ -96,7 +96,7 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   backendsDown(balancer!),
   fallbackAddress(balancer!, 'etcd1'),
   virtualIpInUse(balancer!, '10.0.0.20'),
-  allProblems(formerPeers(like(balancer as Member, { text: () => balancer!.text('/srv/keepalived.conf') }))),
+  allProblems(formerPeer(like(balancer as Member, { text: () => balancer!.text('/srv/keepalived.conf') }))),
   allProblems(networkProblems(member)),
   hostname('a')[1]!(member),
 ]
