@@ -1,4 +1,4 @@
-import { failed } from '../../../lib/errors/problem.ts'
+import { allProblems, failed, warning } from '../../../lib/errors/problem.ts'
 import { noFile } from '../../../lib/resources/files.ts'
 import { listeners } from '../../../lib/resources/network.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
@@ -35,7 +35,9 @@ const SCRIPT_COPY = '/run/etcd-runbooks/etcd-firewall'
 const STOP_TIMER = sh`systemctl stop etcd-firewall-rollback.timer 2>/dev/null || :`
 
 /** How the rules change: a timer rolls them back, unless etcd is healthy and new connections work. */
-export function firewallService({ cluster, agreeByName }: Run): Service {
+export function firewallService({ cluster, agreeByName, report }: Run): Service {
+  /** The connections of load balancers that failed before the change. The new rules are not their cause. */
+  let failedBefore: string[] = []
   const servingOn = async (host: Host) =>
     serving(await inspect(cluster)).filter(({ machine }) => machine === host.machine)
   const ufwWarning =
@@ -54,15 +56,25 @@ export function firewallService({ cluster, agreeByName }: Run): Service {
       agreeByName(`Change the firewall of ${names(hosts)}, one host at a time.${ufwWarning}
 Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a new ssh login works.`),
     // No `blocked`: a repair needs new rules while a member is down, or accepts no writes. See docs/decisions/017.
-    restart: async host => sh`
-      ${STOP_TIMER}
-      systemctl reset-failed etcd-firewall-rollback.service 2>/dev/null || :
-      cp "$SESSION"/${upload(template('etcd-firewall.sh'))} ${SCRIPT_COPY}
-      systemd-run --quiet --unit=etcd-firewall-rollback --on-active=${ROLLBACK_SECONDS} --timer-property=AccuracySec=100ms /bin/sh ${SCRIPT_COPY} rollback
-      sh ${SCRIPT_COPY} load
-      ${(await hostsWhere(await servingOn(host), mayAcceptWrites)).map(untilHealthy)}`,
+    restart: async host => {
+      if (!cluster.isPlan()) failedBefore = (await blockedPorts(host, true)).map(({ message }) => message)
+      return sh`
+        ${STOP_TIMER}
+        systemctl reset-failed etcd-firewall-rollback.service 2>/dev/null || :
+        cp "$SESSION"/${upload(template('etcd-firewall.sh'))} ${SCRIPT_COPY}
+        systemd-run --quiet --unit=etcd-firewall-rollback --on-active=${ROLLBACK_SECONDS} --timer-property=AccuracySec=100ms /bin/sh ${SCRIPT_COPY} rollback
+        sh ${SCRIPT_COPY} load
+        ${(await hostsWhere(await servingOn(host), mayAcceptWrites)).map(untilHealthy)}`
+    },
     // No `waitFor`: a blocked port stays blocked, and the timer is running.
-    unavailable: async host => (await host.testLogin()) ?? blockedPorts(host),
+    unavailable: async host => {
+      const problems = await allProblems((await host.testLogin()) ?? blockedPorts(host))
+      const old = problems.filter(({ message }) => failedBefore.includes(message))
+      await report(
+        old.map(({ message }) => warning(message, { because: 'that also failed before this change' })),
+      )
+      return problems.filter(problem => !old.includes(problem))
+    },
     rollbackTimer: {
       seconds: ROLLBACK_SECONDS,
       cancel: sh`
@@ -73,20 +85,21 @@ Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a n
 }
 
 /** Open connections survive a wrong rule until the next restart. So the other hosts test new connections. */
-async function blockedPorts(host: Host) {
+async function blockedPorts(host: Host, onlyWithLoadBalancer = false) {
   const { cluster, machine } = host
   const listening = (await listeners(host)).filter(({ address }) => !/^(127\.|\[::1\])/.test(address))
   const sources = ({ purpose }: OpenPort) =>
-    reachable(purpose === 'peers' ? cluster.members : hostsOf(cluster)).filter(
-      other => other.machine !== machine,
-    )
+    reachable(purpose === 'peers' ? cluster.members : hostsOf(cluster))
+      .filter(other => other.machine !== machine)
+      .filter(({ role }) => !onlyWithLoadBalancer || purpose === 'HAProxy' || role === 'loadBalancer')
   // etcd opens a new address only with its restart.
   const member = (await inspect(cluster)).members.find(member => member.machine === machine)
   const isMoving = member && (await newAddress(member))
-  return openPorts(cluster, machine)
+  const tests = openPorts(cluster, machine)
     .filter(({ purpose }) => !isMoving || purpose === 'HAProxy')
     .filter(({ purpose, port }) => purpose !== 'metrics' && listening.some(socket => socket.port === port))
     .flatMap(port => sources(port).map(source => cannotConnect(source, host, port)))
+  return allProblems(tests)
 }
 
 async function cannotConnect(from: Host, to: Host, { purpose, address, port }: OpenPort) {

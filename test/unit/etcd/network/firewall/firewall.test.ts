@@ -122,21 +122,25 @@ test('members must reach both ports with new connections, and load balancers the
     port => `LISTEN 0 9 10.0.0.11:${port} *:* users:(("etcd",pid=7,fd=3))`,
   )
   const needed = ['etcd2 2380', 'etcd3 2380', 'etcd2 2379', 'etcd3 2379', 'lb1 2379', 'lb2 2379']
-  const runWith = (open: string[]) => {
-    const connects = open.map(path => [
+  /** `before` and `after` are the connections that work before and after the rules are loaded. */
+  const runWith = (before: string[], after: string[]) => {
+    const connects = needed.map(path => [
       path.replace(' ', " output timeout 5 bash -c ': </dev/tcp/10.0.0.11/"),
-      '',
+      () => ((w.hostsThatRan('sh').length ? after : before).includes(path) ? '' : undefined),
     ])
-    return running({ 'etcd1 output ss': sockets.join('\n'), ...Object.fromEntries(connects) }).run(
-      preflight,
-      ETCD1,
-    )
+    const w = running({ 'etcd1 output ss': sockets.join('\n'), ...Object.fromEntries(connects) })
+    return w.run(preflight, ETCD1).then(() => JSON.stringify(w.events))
   }
-  await runWith(needed)
-  for (const blocked of needed)
-    await assert.rejects(runWith(needed.filter(path => path !== blocked)), ({ details }: Problem) =>
-      new RegExp(blocked.replace(' ', ' cannot connect to etcd1 .* port ')).test(details.output!),
-    )
+  assert.doesNotMatch(await runWith([], needed), /cannot connect/)
+  for (const blocked of needed) {
+    const others = needed.filter(path => path !== blocked)
+    const fault = new RegExp(blocked.replace(' ', ' cannot connect to etcd1 .* port '))
+    const isRolledBack = ({ details }: Problem) => fault.test(details.output!)
+    await assert.rejects(runWith(needed, others), isRolledBack)
+    // A load balancer that was already cut off is only named, so it blocks no repair.
+    if (blocked.startsWith('lb')) assert.match(await runWith(others, others), fault)
+    else await assert.rejects(runWith(others, others), isRolledBack)
+  }
 })
 
 test('while a member is down, the rules change, and a wrong rule still rolls back', async () => {
