@@ -87,12 +87,18 @@ export const unmountedDisks = (hosts: Host[]): Promise<(Problem | undefined)[]> 
 
 const missingBackupMount = (member: Host) => missingMount(member, paths.backupDirectory(member.cluster))
 
-/** The members whose backup directory is not below a missing mount. */
+/** The members whose backup directory is neither below a missing mount, nor hangs. */
 export const withBackupDisk = <One extends Host>(members: One[]): Promise<One[]> =>
-  hostsWhere(members, async member => !(await missingBackupMount(member)))
+  hostsWhere(members, async member => !(await member.shareHangs()) && !(await missingBackupMount(member)))
 
 /** A warning, or a refusal for a step that must write to these backup directories. */
 export const unmountedBackups = async (members: Host[], level = warning): Promise<Problem | undefined> => {
+  const hanging = await hostsWhere(reachable(members), member => member.shareHangs())
+  if (hanging[0])
+    return level(`${paths.backupDirectory(hanging[0].cluster)} gives no answer on ${names(hanging)}`, {
+      because: 'its backups cannot be read, and no new backup can be saved there',
+      next: 'repair that mount or its server. If it is lost, set backup.directory to a directory on another disk.',
+    })
   const affected = await hostsWhere(reachable(members), missingBackupMount)
   if (!affected.length) return
   return level(`The backup disk in /etc/fstab is not mounted on ${names(affected)}`, {

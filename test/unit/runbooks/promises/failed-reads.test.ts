@@ -105,6 +105,7 @@ const SCENARIOS: Record<string, () => Promise<Scenario>> = {
 
 /** Reads whose failure cannot make the command less safe. Each pattern is for `SCENARIO: HOST: SCRIPT`. */
 const HARMLESS: [read: RegExp, reason: string][] = [
+  [/stat -fL/, 'The backups are read as usual.'],
   [/etcdctl_error/, 'probe_commit also tests etcdctl.'],
   [/upgrade.*has_raft_snapshot/, 'The member writes another raft snapshot.'],
   [/upgrade.*for manifest in/s, 'The upgrade takes its own backup.'],
