@@ -38,6 +38,7 @@ import { leftMarker, moveMarker, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { drain } from './etcd/network/drain.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
+import { remindOfTargets } from './etcd/network/scrape-targets.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { removeEntry } from './etcd/service/remove-entry.ts'
@@ -51,6 +52,7 @@ import {
   revokeReplaced,
 } from './tasks/11-members/certificates.ts'
 import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
+import { finishAll } from './tasks/11-members/finish.ts'
 import { addMembers, emptyDataDirectory, finishJoin, joinCluster } from './tasks/11-members/join-steps.ts'
 import {
   confirmJoins,
@@ -204,23 +206,25 @@ export default runbook(
       await include(pki)
       await revokeCertificates(run, retired)
     }
-    await include(partOf(tls, installWrapperAndTest))
-    await releaseVirtualIp(run, leaving)
-    await include(partOf(haproxy, setUpLoadBalancers))
-    await include(backup)
-    // The firewall needed its rules for the addresses of moved and removed members until now.
-    if (hasOldRules) await include(preflight)
-    if (cluster.monitoring.from.length && (joining.length || hasOldRules))
-      cluster.reminders.set('targets', ['update the targets of Prometheus:', runbookCommand('15-monitoring')])
-    const unowned = await unownedCertificates(await inspect(cluster))
-    if (unowned.some(one => one.kind === 'load-balancer' && one.isAccepted && isRevocable(one)))
-      run.suggest(['a load balancer has left too. Revoke its certificate:', runbookCommand('07-haproxy')])
     if (cluster.backup.elsewhere && losesMachine)
       await run.report(
         notice('A lost or stolen machine can still read all copies in restic', {
           next: 'see “Change the password” in docs/restic.md',
         }),
       )
+
+    await releaseVirtualIp(run, leaving)
+    await finishAll(run, [
+      () => include(partOf(tls, installWrapperAndTest)),
+      () => include(partOf(haproxy, setUpLoadBalancers)),
+      () => include(backup),
+      // The firewall needed its rules for the addresses of moved and removed members until now.
+      () => hasOldRules && include(preflight),
+    ])
+    remindOfTargets(cluster)
+    const unowned = await unownedCertificates(await inspect(cluster))
+    if (unowned.some(one => one.kind === 'load-balancer' && one.isAccepted && isRevocable(one)))
+      run.suggest(['a load balancer has left too. Revoke its certificate:', runbookCommand('07-haproxy')])
   },
 )
 

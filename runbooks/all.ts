@@ -20,6 +20,7 @@ import { etcdctlFaults } from './etcd/health/etcdctl-faults.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
+import { remindOfTargets } from './etcd/network/scrape-targets.ts'
 import { advertisedAddresses } from './etcd/pki/advertised.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import {
@@ -114,6 +115,7 @@ export default runbook(
     // 13-client-access cannot run before TLS is on. This check comes last, so it does not block the copy of pki/.
     if (hadTls && clientNames(cluster).length)
       run.atEnd(() => check('Check that client access matches the inventory', accessNotApplied(cluster)))
+    remindOfTargets(cluster)
     run.atEnd(checkOwners)
     if (clientNames(cluster).length) run.atEnd(checkClientCertificates)
     run.atEnd(() => run.hasChanged() || run.suggest([]))

@@ -1,3 +1,7 @@
+import { join } from 'node:path'
+import { runbookCommand } from '../../../lib/errors/advice.ts'
+import { textOf } from '../../../lib/resources/local-files.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { bracket } from '../inventory/formats.ts'
 
@@ -25,4 +29,14 @@ export const targetFiles = (cluster: ClusterSpec): Record<string, string> => {
     'targets.json': render(cluster.members, cluster.etcd.metricsPort),
     'load-balancers.json': render(scrapedLoadBalancers(cluster), cluster.haproxy.statsPort),
   }
+}
+
+/** The run ends with 15-monitoring in its advice, as long as the local files have other targets than the inventory. */
+export const remindOfTargets = (cluster: Cluster): void => {
+  const folder = join(cluster.inventory.directory, 'monitoring', cluster.name)
+  const differs = Object.entries(targetFiles(cluster)).some(
+    ([name, text]) => textOf(join(folder, name)) !== text,
+  )
+  if (cluster.monitoring.from.length && differs)
+    cluster.reminders.set('targets', ['update the targets of Prometheus:', runbookCommand('15-monitoring')])
 }

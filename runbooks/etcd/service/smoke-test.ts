@@ -1,10 +1,9 @@
-import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { failed } from '../../../lib/errors/problem.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { endpointOption } from '../cluster/member-list.ts'
 import { inspect, serving } from '../cluster/state.ts'
-import { isFull } from '../cluster/writes.ts'
+import { freeSpace, isFull } from '../cluster/writes.ts'
 
 const KEY = '/etcd-runbooks/proof'
 
@@ -21,7 +20,7 @@ export const smokeTest = async ({ cluster, options, verify }: Run): Promise<void
       throw failed('Clients cannot write: the NOSPACE alarm is still set', {
         because: 'etcd keeps this alarm until it is disarmed, also with a higher quota',
         state,
-        next: runbookCommand('14-maintenance'),
+        next: [freeSpace(await inspect(cluster)), 'Then run the same command again.'],
       })
     const value = options.dryRun ? '<time>' : Date.now()
     await member.change({ timeout: 30, state })`

@@ -6,6 +6,7 @@ import { tooLittleSpace, WAL_FILES } from '../../etcd/cluster/disk-space.ts'
 import { unlistedVoters } from '../../etcd/cluster/liveness.ts'
 import { inventoryQuota, largestDatabase, overQuota } from '../../etcd/cluster/quota.ts'
 import { inspect, type Member, serving } from '../../etcd/cluster/state.ts'
+import { freeSpace, isFull } from '../../etcd/cluster/writes.ts'
 import { MIN_FREE } from '../../etcd/health/preflight/disks.ts'
 import { joiningMembers, joinProgress, replayedBytes } from './joining.ts'
 import { unseenClients } from './leaving.ts'
@@ -24,9 +25,17 @@ export async function checkCapacity({ cluster, members, check }: Run, replaced?:
     log > database
       ? 'A new member replays all earlier writes, and could reach the quota'
       : 'The database is too full to add a member'
+  const full = overQuota(tooLarge, size, inventoryQuota(cluster))
+  if (full && (await isFull(state)))
+    full.details.next = [
+      'first bring the writes back:',
+      freeSpace(state),
+      'If this refusal stays:',
+      full.details.next,
+    ]
   await check(
     'Check the quota and the disks of new members',
-    overQuota(tooLarge, size, inventoryQuota(cluster)),
+    full,
     joining.map(member => tooLittleSpace(member, spaceFor(member), 'a new member')),
   )
 }

@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
+import type { HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { targetFiles } from '../../../../runbooks/etcd/network/scrape-targets.ts'
 import { leavingHosts } from '../../../../runbooks/tasks/11-members/leaving.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { cluster, member as host } from '../../simulation/cluster-spec.ts'
 import { asked, listOf, serving } from '../../simulation/fake-members.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { lose, smaller } from '../promises/fixture.ts'
 
@@ -50,13 +54,21 @@ test('a lost member is replaced before a healthy member leaves, as the refusal a
   assert.deepEqual([w.wrong, [...w.listed.get('old')!].sort()], [[], ['etcd1', 'etcd2']])
 })
 
-test('after a join, Prometheus needs new targets', async () => {
-  const w = restorable(3, ({ monitoring }) => Object.assign(monitoring, { from: ['10.0.0.5'] }))
-  await w.join()
-  assert.doesNotMatch(adviceText(w.next()), /15-monitoring/)
-  lose(w, 'etcd2')
-  await w.join()
-  assert.match(adviceText(w.next()), /15-monitoring/)
+test('every run names 15-monitoring until the targets of Prometheus are current', async () => {
+  const directory = temporaryFolder()
+  const w = restorable(3, spec => {
+    spec.monitoring.from = ['10.0.0.5']
+    spec.inventory = { ...spec.inventory, directory }
+  })
+  const adviceWith = async (members: HostSpec[]) => {
+    mkdirSync(`${directory}/monitoring/demo`, { recursive: true })
+    for (const [name, text] of Object.entries(targetFiles({ ...w.cluster, members })))
+      writeFileSync(`${directory}/monitoring/demo/${name}`, text)
+    await w.join()
+    return adviceText(w.next())
+  }
+  assert.match(await adviceWith(w.cluster.members.slice(1)), /15-monitoring/)
+  assert.doesNotMatch(await adviceWith(w.cluster.members), /15-monitoring/)
 })
 
 test('a member that the cluster has under another name, at an address of the inventory, does not leave', async () => {
