@@ -30,6 +30,8 @@ die() { # FAULT [ADVICE]: first prints the last errors of restic, without a Go s
     *'already locked'*) advice="The repository is locked. If restic runs on no other machine, remove the lock:
 $0 restic unlock --remove-all" ;;
     *'signed by unknown authority'*) advice='See "Trust a private CA" in docs/restic.md' ;;
+    *'ciphertext verification failed'* | *'invalid data returned'* | *'not found in repository'* | *'not found in index'*)
+      advice='Stored data is damaged. See "Repair a repository" in docs/restic.md' ;;
     *) advice=${2-} ;;
   esac
   printf 'etcd-backup-copy: %s\n' "$1${advice:+. $advice}" >&2

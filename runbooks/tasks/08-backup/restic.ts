@@ -1,10 +1,10 @@
 import { runbookCommand } from '../../../lib/errors/advice.ts'
-import { stopIf, warning } from '../../../lib/errors/problem.ts'
+import { stopIf } from '../../../lib/errors/problem.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { newestBackupOf } from '../../etcd/backup/manifest.ts'
-import { createRepository, repositoryExists } from '../../etcd/backup/restic/repository.ts'
+import { confirmNewRepository, createRepository, repositoryId } from '../../etcd/backup/restic/repository.ts'
 import {
   copyServiceResources,
   credentialFiles,
@@ -20,7 +20,7 @@ import { copyService } from '../../etcd/inventory/paths.ts'
 
 /** Only new credentials and --now contact the repository. So its outage does not block an upgrade or a new member. */
 export async function updateResticCopies(run: Run, members: Host[], savedOn?: Host) {
-  const { cluster, check, change, changeLocally, ensure, report } = run
+  const { cluster, check, change, changeLocally, ensure } = run
   const { elsewhere } = cluster.backup
   if (!elsewhere) return removeCopyService(run)
   const verified = await hostsWhere(
@@ -31,13 +31,13 @@ export async function updateResticCopies(run: Run, members: Host[], savedOn?: Ho
   // This check keeps wrong credentials from replacing the credentials that work.
   if (savedOn || !verified.length) {
     await stopIf(oldLocalRestic(cluster))
-    const exists = repositoryExists(elsewhere)
+    const exists = repositoryId(elsewhere)
     await check(
       'Check the restic repository',
       exists.then(() => undefined),
     )
     if (!(await exists)) {
-      await report(verified.length > 0 && warning(`${elsewhere.repository} is gone, with all earlier copies`))
+      if (verified.length) await confirmNewRepository(run, elsewhere)
       await changeLocally('Create the restic repository', () => createRepository(elsewhere))
     }
   }

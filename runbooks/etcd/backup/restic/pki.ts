@@ -18,11 +18,17 @@ import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import { FETCH_PKI, outdatedPki } from '../../pki/old-directory.ts'
 import { pkiRepository, requireOwnPkiPassword } from './credentials.ts'
-import { createRepository, restic, resticSnapshots } from './repository.ts'
+import {
+  confirmNewRepository,
+  createRepository,
+  repositoryId,
+  restic,
+  resticSnapshots,
+} from './repository.ts'
 
 // Copies pki.directory to backup.elsewhere.pki, and back. No host takes part, and no copy is ever removed.
 
-/** A file in the directory. It has the repository and the digest of the last verified copy. */
+/** A file in the directory. It has the repository and the digest of the last verified copy, and below them the repository's ID. */
 const RECORD = '.copied'
 
 const filesIn = (directory: string): string[] =>
@@ -45,12 +51,14 @@ const recordFor = (cluster: ClusterSpec, directory = cluster.pki.directory): str
   return `${repository} ${sha256(`${digestOf(directory)} ${textOf(passwordFile)?.trim()}`)}\n`
 }
 
+const lastRecord = ({ pki }: ClusterSpec): string => textOf(join(pki.directory, RECORD)) ?? ''
+
 const hasPkiToCopy = (cluster: ClusterSpec): boolean =>
   pkiRepository(cluster) !== undefined && filesIn(cluster.pki.directory).length > 0
 
 /** Whether a file or the password has changed since the last copy. It does not contact the repository. */
 export const isPkiCopyOutdated = (cluster: ClusterSpec): boolean =>
-  hasPkiToCopy(cluster) && textOf(join(cluster.pki.directory, RECORD)) !== recordFor(cluster)
+  hasPkiToCopy(cluster) && !lastRecord(cluster).startsWith(recordFor(cluster))
 
 /** Downloads a copy next to the directory, and removes the download after `use`. */
 const withDownload = async <T>(
@@ -78,16 +86,22 @@ const uploadAndReadBack = async (cluster: ClusterSpec): Promise<void> => {
   const [, id = ''] = /"snapshot_id":"(\w+)"/.exec(output) ?? []
   if ((await withDownload(cluster, id, download => recordFor(cluster, download))) !== record)
     throw failed(`The copy of ${directory} differs from the directory`)
-  replaceFile(join(directory, RECORD), record, 0o600)
+  replaceFile(join(directory, RECORD), `${record}${await repositoryId(settings)}\n`, 0o600)
 }
 
 /** For `run.atEnd` in a run that can change the directory. With `alsoIfLostInRestic`, it also checks that the repository still has a copy. */
 export const backUpPki = async (run: Run, { alsoIfLostInRestic = false } = {}): Promise<void> => {
   const { cluster } = run
   if (!hasPkiToCopy(cluster)) return
+  const settings = pkiRepository(cluster)!
+  // An outage of the repository fails only a run that must copy.
+  const id = await repositoryId(settings).catch(() => null)
   const isLost = async () =>
-    alsoIfLostInRestic && !(await resticSnapshots(cluster, pkiRepository(cluster)!, 'pki')).length
+    (id && !lastRecord(cluster).endsWith(`${id}\n`)) ||
+    (alsoIfLostInRestic && !(await resticSnapshots(cluster, settings, 'pki')).length)
   if (!isPkiCopyOutdated(cluster) && !(await isLost())) return
+  if (id === undefined && lastRecord(cluster).startsWith(`${settings.repository} `))
+    await confirmNewRepository(run, settings)
   // An old directory must not become the newest copy.
   await run.check('Check that the copy of pki/ would be current', outdatedPki(cluster))
   const copy = () =>
@@ -126,9 +140,10 @@ const restorePki = async (run: Run, replace: boolean): Promise<Advice> => {
     ]
   const old = backupPath(directory)
   if (hasFiles) await run.report(notice(`The old directory is kept as ${old}`))
+  const id = await repositoryId(settings)
   const moveIn = (download: string) => {
     for (const path of filesIn(download)) sync(join(download, path))
-    replaceFile(join(download, RECORD), recordFor(cluster, download), 0o600)
+    replaceFile(join(download, RECORD), `${recordFor(cluster, download)}${id}\n`, 0o600)
     if (hasFiles) renameSync(directory, old)
     renameSync(download, directory)
   }

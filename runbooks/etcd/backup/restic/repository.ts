@@ -1,7 +1,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { type Advice, failed, Problem } from '../../../../lib/errors/problem.ts'
+import { type Advice, failed, Problem, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { lastLinesOf } from '../../../../lib/ssh/last-lines.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
 import { limiter } from '../../../../lib/util/functions.ts'
 import { command } from '../../../../lib/util/quote.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
@@ -120,15 +121,31 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
 
 const QUICK = { timeout: OPEN_TIMEOUT, onTimeout: CHECK_ACCESS }
 
-/** @throws Problem exit 1 if the server does not answer, or if the password is wrong */
-export const repositoryExists = async (settings: Elsewhere): Promise<boolean> => {
+/** Undefined if the repository is missing. @throws Problem exit 1 if the server does not answer, or if the password is wrong */
+export const repositoryId = async (settings: Elsewhere): Promise<string | undefined> => {
   try {
-    await restic(settings, ['cat', 'config', '--no-lock'], QUICK)
-    return true
+    return (
+      /"id": ?"(\w+)"/.exec(await restic(settings, ['cat', 'config', '--no-lock'], QUICK))?.[1] ?? 'unknown'
+    )
   } catch (error) {
-    if (error instanceof Problem && error.kind === 'no-repository') return false
-    throw error
+    if (!(error instanceof Problem) || error.kind !== 'no-repository') throw error
   }
+}
+
+/** A repository that had copies is missing. Only 08-backup asks, because the --yes of a nightly job must not agree. */
+export const confirmNewRepository = async (
+  { name, agree }: Run,
+  { repository }: Elsewhere,
+): Promise<void> => {
+  const gone = `${repository} is gone, with all earlier copies`
+  const because = 'its volume may not be mounted, and a later mount would hide new copies'
+  if (name === '08-backup')
+    return agree(`${gone}. Check first that its volume is mounted. Create an empty repository?`)
+  const next = [
+    'mount it on its server. Then copy again, or create an empty repository:',
+    runbookCommand('08-backup'),
+  ]
+  throw refused(gone, { because, state: 'all earlier steps are done', next })
 }
 
 const oneAtATime = limiter(1)
@@ -136,14 +153,14 @@ const oneAtATime = limiter(1)
 /** Creates a missing repository. Members never do this, because two `restic init` at the same time damage it. */
 export const createRepository = (settings: Elsewhere): Promise<void> =>
   oneAtATime(async () => {
-    if (!(await repositoryExists(settings))) await restic(settings, ['init'], QUICK)
+    if (!(await repositoryId(settings))) await restic(settings, ['init'], QUICK)
   })
 
 type ResticSnapshot = { id: string; time: string; tags: string[] }
 
 /** The cluster's restic snapshots with one of these tags, the newest first. A missing repository has none. */
 export const resticSnapshots = async (cluster: ClusterSpec, settings: Elsewhere, ...tags: string[]) => {
-  if (!(await repositoryExists(settings))) return []
+  if (!(await repositoryId(settings))) return []
   const words = [
     'snapshots',
     '--json',

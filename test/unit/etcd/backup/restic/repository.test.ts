@@ -14,7 +14,7 @@ import {
 import { backUpPki } from '../../../../../runbooks/etcd/backup/restic/pki.ts'
 import {
   createRepository,
-  repositoryExists,
+  repositoryId,
   restic,
 } from '../../../../../runbooks/etcd/backup/restic/repository.ts'
 import { copyServiceResources } from '../../../../../runbooks/etcd/backup/restic/service.ts'
@@ -88,7 +88,7 @@ test('restic runs with little memory', async () => {
 
 test('a missing bucket is a missing repository, although restic retries', async () => {
   const retry = 'Stat(<config/>) returned error, retrying after 1s: Stat: The specified bucket does not exist'
-  assert.equal(await repositoryExists(fake(`echo '${retry}' >&2; sleep 99`)), false)
+  assert.equal(await repositoryId(fake(`echo '${retry}' >&2; sleep 99`)), undefined)
 })
 
 test('clusters that share a repository create it once', async () => {
@@ -137,7 +137,7 @@ test('an old restic is refused before any change', async () => {
     assert.deepEqual(w.log, [])
   }
   await assert.rejects(
-    repositoryExists(fake('echo config cannot be loaded: unsupported repository version >&2; exit 1')),
+    repositoryId(fake('echo config cannot be loaded: unsupported repository version >&2; exit 1')),
     ({ details }: Problem) => /usr.local.bin.restic/.test(adviceText(details.next)),
   )
 })
