@@ -73,7 +73,7 @@ export default runbook(
     if (withoutExporter.length)
       await report(
         notice(
-          `${textfiles} is missing on ${names(withoutExporter)}. Install node_exporter there, or the alert EtcdNoBackupMetrics fires. The next backup then writes the metrics`,
+          `${textfiles} is missing on ${names(withoutExporter)}. Install node_exporter there, or no alert covers the certificates there. The next backup then writes the metrics`,
         ),
       )
 

@@ -59,7 +59,10 @@ export const prepareClients = async (
     throw usage(`${cluster.pki.directory} has no client CA`, {
       because: 'a client needs a certificate from the CA that the members trust',
       next: [
-        'copy this directory from the machine that set up the cluster. If the cluster has no CA yet:',
+        cluster.backup.elsewhere?.pki
+          ? ['fetch it from restic:', runbookCommand('05-pki', '--fetch')]
+          : 'copy this directory from the machine that set up the cluster.',
+        'If the cluster has no CA yet:',
         runbookCommand('05-pki'),
       ],
     })

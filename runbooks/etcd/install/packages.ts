@@ -8,6 +8,7 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter, linesOf, names } from '../../../lib/util/text.ts'
+import { inspect } from '../cluster/state.ts'
 import { template } from '../config/template.ts'
 import { managedDirectory } from '../inventory/managed-directory.ts'
 import { manifestFile, packagedUnitDropIn, program, UNIT, unitDropInDirectory } from '../inventory/paths.ts'
@@ -89,11 +90,17 @@ export async function missingPackages(members: Host[]) {
       ? `set install.packageVersion: ${newest}, or leave it out`
       : `set etcd.version: ${releaseOf(newest)} in the inventory`
   const hosts = names(lacking.map(({ host }) => host))
+  // A new machine must run the version that the cluster has.
+  const withData = (await inspect(lacking[0].host.cluster)).members.filter(member => member.hasData)
+  const joins =
+    withData.length > 0 && !lacking.some(({ host }) => withData.some(({ name }) => name === host.name))
   return refused(`There is no package of etcd ${install.packageVersion ?? etcd.version} for ${hosts}`, {
     output: [...offers].map(([offer, hosts]) => `${names(hosts)}: ${offer}`).join('\n'),
     because: 'the package version must match the inventory',
     state: 'nothing was installed',
-    next: `${fix}; or set install.from: release, which has every version`,
+    next: joins
+      ? `reinstall ${hosts} with the operating system of ${withData[0]!.name}, or add a package source that has this version`
+      : `${fix}; or set install.from: release, which has every version`,
   })
 }
 

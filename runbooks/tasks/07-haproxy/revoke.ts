@@ -1,6 +1,8 @@
 import { warning } from '../../../lib/errors/problem.ts'
+import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
+import { lastRestore } from '../../etcd/cluster/marker.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import { isRevocable, unownedCertificates } from '../../etcd/health/unowned-certificates.ts'
 import { notRevocable, ownersOf } from '../../etcd/health/unowned-credentials.ts'
@@ -40,7 +42,10 @@ export async function revokeRemovedLoadBalancers(run: Run) {
       `The old ${owners} can no longer serve clients, and all clients reconnect once. Revoke the certificates?`,
     )
     await changeLocally(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due))
-    await report(stillRunning(owners))
+    // After a restore drill, they are the load balancers of production.
+    const mayBeDrill =
+      !cluster.loadBalancers.length && (await hostsWhere(reachable(members), lastRestore)).length > 0
+    await report(!mayBeDrill && stillRunning(owners))
   }
   await revoke(
     run,

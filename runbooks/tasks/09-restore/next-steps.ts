@@ -21,6 +21,9 @@ export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni
     clientsToRestart(cluster),
   )
   suggest([
+    options.own.has('set-up') &&
+      cluster.backup.elsewhere &&
+      'In a drill, stop here, and continue with step 4 of “Run a restore drill” in docs/restic.md. Otherwise:',
     absent.length > 0 && mustStayOff(absent),
     (await mustApplyAccess(cluster)) && [
       use === 'yes' && 'After the steps for Patroni below, run:',

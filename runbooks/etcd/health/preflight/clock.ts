@@ -1,7 +1,7 @@
 import { type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Clock } from '../../../../lib/ssh/connection.ts'
-import { type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
+import { type Cluster, type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { command } from '../../../../lib/util/quote.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 
@@ -42,4 +42,12 @@ export const clockSkew = async (host: Host): Promise<Problem | undefined> => {
     because: 'members should agree within a second, and they reject certificates that are not valid yet',
     next: ['install chrony, or run:', onHost(host, SET_CLOCK)],
   })
+}
+
+/** This machine is so far ahead of all hosts that they would reject a new certificate. */
+export const clockAhead = async (cluster: Cluster): Promise<Problem | undefined> => {
+  const hosts = reachable(hostsOf(cluster))
+  const clocks = await onAll(hosts, host => host.clock())
+  if (hosts[0] && clocks.every(clock => clock.offsetMs < 0 && skewOf(clock) > REFUSE_MS))
+    return clockSkew(hosts[0])
 }

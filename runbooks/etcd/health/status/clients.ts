@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { runbookCommand } from '../../../../lib/errors/problem.ts'
 import { textOf } from '../../../../lib/resources/local-files.ts'
@@ -23,7 +24,9 @@ export function* expiringClients(cluster: ClusterSpec, now: Date): Findings {
     yield warn(
       'client-unchecked',
       `Cannot check the expiry of ${folderNames(cluster, unread)}: the certificate is missing or unreadable`,
-      RENEW,
+      cluster.backup.elsewhere?.pki && !existsSync(cluster.pki.directory)
+        ? runbookCommand('05-pki', '--fetch')
+        : RENEW,
     )
 
   for (const folder of clientFolders(cluster)) {

@@ -115,7 +115,7 @@ test('A run that is killed while writing leaves the old pair or none, and resume
 })
 
 test('Without a client CA nothing is issued', async () => {
-  const demo = cluster(temporaryFolder())
+  const demo = { ...cluster(temporaryFolder()), backup: {} as ClusterSpec['backup'] }
   await assert.rejects(prepareClients(demo, parseOptions([]), prompts), {
     exit: 2,
     message: `${demo.pki.directory} has no client CA`,
