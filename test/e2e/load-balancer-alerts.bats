@@ -16,7 +16,7 @@ setup_file() {
   sed -i "/^    etcd:\$/i\\    firewall: nftables\\n    virtualAddress: $VIRTUAL" "$INVENTORY"
   wall all
   sed -i "/^    etcd:\$/i\\    monitoring: { from: [$(address etcd1)] }" "$INVENTORY"
-  wall 15-monitoring
+  wall 15-monitoring --yes
   tar -C "$ROOT/test/lab/monitoring" -c "$LAB" | on etcd1 sh -c 'mkdir -p /etc/prometheus/etcd && tar -C /etc/prometheus/etcd -x'
   # The intervals are those of Debian's package.
   on etcd1 sh -ec "cd /etc/prometheus
