@@ -1,3 +1,14 @@
+// Checks the hosts before anything changes. It sets host names and a firewall only if the inventory asks for them.
+//
+// By hand, check that:
+//   1. Clients and load balancers reach port 2379 of each member, and the members reach each other on port 2380.
+//      Both ports are free, and so is 2381, for metrics. A load balancer needs 2379 and 8404.
+//   2. The clocks agree within half a second. A host whose clock is behind refuses new certificates.
+//   3. The disk for the data is fast. Each write waits for an fsync, which should take less than 10 ms.
+//
+// Inventory defaults: `etcd: { clientPort: 2379, peerPort: 2380, metricsPort: 2381 }`, `firewall: { tool: off }`
+// docs/runbooks/00-preflight.md has the other checks.
+
 import { allProblems, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { file } from '../lib/resources/files.ts'
 import { osPackage } from '../lib/resources/packages.ts'

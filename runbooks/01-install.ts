@@ -13,6 +13,10 @@
 //   /opt/etcd/3.6.17/etcdutl    the tool that checks and restores snapshot files
 //   /opt/etcd/bin/              a link to each of them
 //   /etc/profile.d/etcd.sh      from templates/profile.d/etcd.sh
+//
+// Inventory defaults: `etcd: { version: 3.6.17 }`, `install: { from: release }`
+// On a running cluster, 10-upgrade.ts changes the version.
+// docs/runbooks/01-install.md has the complete files.
 
 import { directory, file, type Host, runbookCommand, sh } from '../lib/index.ts'
 import { template } from './etcd/config/template.ts'

@@ -8,6 +8,9 @@
 //
 // Root owns the parent, because root keeps marker files and restored data next to the data directory.
 // The empty file hides a rule of Debian's etcd package, which would change that owner at each boot.
+//
+// Inventory defaults: `etcd: { dataBase: /var/lib/etcd }`
+// docs/runbooks/03-datadir.md shows the result.
 
 import { directory, file, type Host, type Run, runbookCommand } from '../lib/index.ts'
 import { etcdUser } from './02-unit.ts'
@@ -48,6 +51,7 @@ export default runbook(
   },
 )
 
+/** Add your own steps here. Members that join later get only this function, and not the body above. */
 export async function createDataDirectories(run: Run) {
   const { members, ensure } = run
 

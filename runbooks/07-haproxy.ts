@@ -13,6 +13,17 @@
 //   /etc/systemd/system/haproxy.service.d/etcd-runbooks.conf    from templates/haproxy.service.d
 //   /etc/needrestart/conf.d/etcd-runbooks-haproxy.conf          optional: keeps an update of packages from restarting it
 //   /etc/keepalived/keepalived.conf                             from templates/keepalived.conf
+//
+// The core of haproxy.cfg. The health check uses TLS, and a member that fails it loses its clients:
+//   hard-stop-after 10s
+//   mode tcp
+//   option httpchk
+//   http-check send meth GET uri /readyz ver HTTP/1.1 hdr Host localhost
+//   default-server check inter 1s downinter 250ms fall 2 rise 2 on-marked-down shutdown-sessions check-ssl …
+//   server etcd1 10.0.0.11:2379 verifyhost etcd1
+//
+// Inventory defaults: `haproxy: { port: 2379, balance: roundrobin, timeoutSeconds: 3600 }`
+// docs/runbooks/07-haproxy.md has the complete files.
 
 import type { Host, Run, Service } from '../lib/index.ts'
 import { file, notice, osPackage, reachable, runbookCommand, running, sh, waitFor } from '../lib/index.ts'

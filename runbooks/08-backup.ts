@@ -16,6 +16,14 @@
 //   /opt/etcd/libexec/etcd-backup              0700: from templates/etcd-backup.sh
 //   /etc/systemd/system/etcd-backup.service    from templates/etcd-backup.service
 //   /etc/systemd/system/etcd-backup.timer      from templates/etcd-backup.timer
+//
+// The core of etcd-backup.timer:
+//   OnCalendar=hourly
+//   Persistent=yes
+//
+// Inventory defaults: `backup: { schedule: hourly, keepHourly: 24, keepDaily: 7, directory: /var/backups/etcd }`
+// So each member keeps its newest 24 snapshots, and one for each of 7 earlier days. 09-restore.ts restores one.
+// docs/runbooks/08-backup.md has the complete files.
 
 import { dirname } from 'node:path'
 import type { Host, KernelFeatures, Run } from '../lib/index.ts'

@@ -76,6 +76,7 @@ with_timeout() { # COMMAND...
   return 1
 }
 
+# {% # The next line is not a comment: it inserts the functions of that file, which this program needs. %}
 # {% include '../etcd/backup/steady-sync.sh' %}
 
 timed_out() { # CODE WHAT

@@ -70,7 +70,7 @@ initial-cluster: {{ initialCluster }}
 {% endif %}
 {% # 11-members sets "existing" for a member that joins later. %}
 initial-cluster-state: new
-{% # Any word that is the same on all members, and that no other cluster has. The cluster's ID is derived from it. %}
+{% # The cluster's name, or etcd.token of the inventory. The scripts recognize the cluster by it. %}
 initial-cluster-token: {{ token | yaml }}
 
 # Storage. At the quota, writes fail. Compaction removes old revisions of keys.

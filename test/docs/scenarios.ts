@@ -146,6 +146,10 @@ export const ROWS: Row[] = [
       'A client with default settings stays connected through a renewal, and then survives the loss of any one machine. `status` and an alert report a dead virtual IP',
       '07-haproxy, 15-monitoring, status',
     ],
+    8: [
+      'A cluster that was built by hand from the headers of the scripts is taken over, with its data and its CAs',
+      'all',
+    ],
   }),
 ]
 

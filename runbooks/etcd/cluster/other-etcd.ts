@@ -71,6 +71,9 @@ const adviceIfInUse = async (members: Member[]): Promise<Advice> => {
   )
 }
 
+export const BUILT_BY_HAND =
+  'If you built this cluster by hand from the scripts, see runbooks/README.md, “Take over a cluster”.'
+
 /** For a member whose etcd.service another tool has set up. */
 export const adoptionAdvice = ({ address }: Member): Advice => [
   'adopt it with its members, data and certificates:',
@@ -216,7 +219,7 @@ const unmanagedMembers = (members: Member[]): Problem | undefined => {
   if (!affected[0]) return
   return refusedOn(affected, `these runbooks did not set up ${UNIT}`, {
     because: 'neither the unit nor the settings have the header of a managed file',
-    next: adoptionAdvice(affected[0]),
+    next: [adoptionAdvice(affected[0]), BUILT_BY_HAND],
   })
 }
 

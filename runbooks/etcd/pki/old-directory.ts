@@ -12,6 +12,7 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { listed, listedFew, names } from '../../../lib/util/text.ts'
+import { BUILT_BY_HAND } from '../cluster/other-etcd.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { CA_KINDS, type CaKind, caPaths, isExternalCa } from './ca.ts'
 import { hasNextCa, managedCas } from './ca-lifecycle.ts'
@@ -104,7 +105,8 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
       next: [
         ...[next].flat(),
         !wanted.length && [
-          'If these runbooks did not set up this cluster, adopt it:',
+          BUILT_BY_HAND,
+          'If another tool set it up, adopt it:',
           runbookCommand('17-adopt', '--from', cluster.members[0]!.address, '--hosts', 'adopted/hosts.yaml'),
         ],
       ],

@@ -90,7 +90,7 @@ export const unusablePair = async (
     cas: host.text(kind === 'peer' ? peerCaFile : clientCaFile).then((pem = '') => readableCertificates(pem)),
     intact: isIntact(host, pair(name).directory),
   })
-  if (certificate === undefined) return
+  if (certificate === undefined || host.wouldChange(`pair ${pair(name).directory}`)) return
   const [fault] = faultsOf(readableCertificates(certificate), { cas, purposes: [], now })
   if (!fault && intact) return
   const what = cas.length

@@ -1,13 +1,17 @@
+import { notice, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { day, daysLeft, inspectCertificate, sanValue } from '../../etcd/pki/certificate.ts'
 import { installedCertificates } from '../../etcd/pki/host-certificates.ts'
 
-export async function showCertificates({ hosts, table }: Run) {
+export async function showCertificates({ cluster, hosts, table, report }: Run) {
+  const { leafDays, from } = cluster.pki
+  let longest = 0
   const rowsOf = async (host: Host) =>
     Object.entries(await installedCertificates(host)).flatMap(([use, pem = '']) => {
       const found = inspectCertificate(pem)
       if (!found) return []
+      longest = Math.max(longest, daysLeft(found, new Date()))
       const until = `${day(found.notAfter)}, ${daysLeft(found, new Date())} days`
       const sans = found.sans.map(sanValue).join(' ') || '–'
       return [[host.name, use, found.commonName ?? '', found.purposes.join(' '), until, sans]]
@@ -15,4 +19,13 @@ export async function showCertificates({ hosts, table }: Run) {
   const rows = (await onAll(hosts, rowsOf)).flat()
   const columns = ['host', 'pair', 'common name', 'for', 'valid until', 'names']
   if (rows.length) table({ columns, rows, optional: ['for', 'common name'] })
+  if (!from && longest > leafDays)
+    await report(
+      notice(`pki.leafDays is ${leafDays}, but a certificate has ${longest} days left.`, {
+        next: [
+          'its next renewal applies the new lifetime. To renew now:',
+          runbookCommand('12-rotate-certificates'),
+        ],
+      }),
+    )
 }

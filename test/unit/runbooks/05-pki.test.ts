@@ -41,7 +41,9 @@ test('a first run creates the CAs and all certificates, and a second run changes
   for (const words of [[], ['--limit', 'lb1']])
     await assert.rejects(w.run(pki, words), /etcd1 already trusts a client CA/)
   // Or the cluster was built by hand, with the same paths.
-  await assert.rejects(w.run(pki), ({ details }) => JSON.stringify(details.next).includes('17-adopt'))
+  await assert.rejects(w.run(pki), ({ details }) =>
+    /runbooks\/README.md.*17-adopt/.test(JSON.stringify(details.next)),
+  )
   assert.deepEqual(readdirSync(join(folder, 'pki')), [])
 })
 
@@ -162,4 +164,16 @@ test('the admin group can be the group of the new etcd user', async () => {
   const { w, demo } = emptyCluster()
   await w.run(pki, [], { ...demo, adminGroup: 'etcd' })
   assert.equal(await w.run(pki, [], { ...demo, adminGroup: 'etcd' }), 0)
+})
+
+test('a shorter pki.leafDays changes no certificate, and the run names the runbook that does', async () => {
+  const { w, demo } = await runningCluster()
+  const namesRotation = async () => {
+    w.events.length = 0
+    assert.equal(await w.run(pki), 0)
+    return JSON.stringify(w.events).includes('12-rotate-certificates')
+  }
+  assert.equal(await namesRotation(), false)
+  demo.pki.leafDays = 90
+  assert.equal(await namesRotation(), true)
 })

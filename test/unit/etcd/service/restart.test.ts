@@ -119,3 +119,17 @@ test('an untrusted, expired or mismatched certificate blocks a restart', async (
   assert.match((await found(later(366), ca.certificate))!.message, /certificate expired on/)
   assert.match((await found(NOW, ca.certificate, 'b'.repeat(64)))!.message, /changed after the installation/)
 })
+
+test('a dry run does not refuse a certificate that it would have replaced', async () => {
+  const ca = await authority()
+  const texts = {
+    [pair('server').certificate]: (await issue(spec(), ca, NOW)).certificate,
+    [clientCaFile]: ca.certificate,
+  }
+  const afterPlanning = (planned: string) =>
+    asked(clusterOf(1), [{ texts }], ({ members }) =>
+      unusableCertificate({ ...members[0]!, wouldChange: resource => resource === planned }, NOW),
+    )
+  assert.match((await afterPlanning('pair /etc/etcd/ssl/peer'))!.message, /changed after the installation/)
+  assert.equal(await afterPlanning('pair /etc/etcd/ssl/server'), undefined)
+})
