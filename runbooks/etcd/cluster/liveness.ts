@@ -1,7 +1,9 @@
-import { onAll } from '../../../lib/steps/host.ts'
+import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { ListedMember } from './etcdctl-json.ts'
 import { closedPeerUrls, unlistedMembers } from './member-list.ts'
-import type { ClusterState, Member } from './state.ts'
+import { reportsNoLeader } from './member-status.ts'
+import { type ClusterState, type Member, quorum } from './state.ts'
+import { commits } from './writes.ts'
 
 // Whether a member of the member list runs, also if this run cannot read its host.
 
@@ -16,10 +18,31 @@ export const notDead = (witnesses: Member[]): string[] => [
   ...new Set(witnesses.flatMap(({ status }) => status?.links ?? [])),
 ]
 
+/** If the metrics cannot be read, a commit also shows that the member has a leader. */
+export const hasLeader = async (member: Member): Promise<boolean> => {
+  const { status, isActive, cluster } = member
+  if (!status) return isActive && !(await reportsNoLeader(member)) && commits(member)
+  if (!status.isLearner) return true
+  // A learner starts no election, so it reports its last leader for ever. It needs a peer that is not `dead`, and could lead.
+  return notDead([member]).length > (await hostsWhere(reachable(cluster.members), reportsNoLeader)).length
+}
+
 /** As the members with a leader see it. */
-export const livenessOf = async ({ members }: ClusterState, entry: ListedMember): Promise<Liveness> => {
+export const livenessOf = async (
+  { members, lists }: ClusterState,
+  entry: ListedMember,
+): Promise<Liveness> => {
   const witnesses = members.filter(({ status }) => status)
-  if (!notDead(witnesses).includes(entry.id)) return 'dead'
+  const linked = notDead(witnesses)
+  if (!linked.includes(entry.id)) {
+    // Raft needs only one direction, and the metric then shows no link. So a commit can prove more members than are seen.
+    const voters = lists[0]?.members.filter(({ isLearner }) => !isLearner) ?? []
+    const seen = voters.filter(
+      ({ id }) => linked.includes(id) || witnesses.some(one => one.status!.id === id),
+    )
+    const hasHidden = seen.length < quorum(voters.length) && (await hostsWhere(witnesses, commits)).length > 0
+    return hasHidden ? 'unknown' : 'dead'
+  }
   if (witnesses.some(({ status }) => status!.id === entry.id)) return 'alive'
   const closed = await onAll(witnesses, witness => closedPeerUrls(witness, [entry]))
   return closed.some(urls => urls.length < entry.peerUrls.length) ? 'alive' : 'unknown'

@@ -2,11 +2,11 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
-import { notDead } from './liveness.ts'
+import { hasLeader, notDead } from './liveness.ts'
 import { listEntry, peerEndpoint, probeTarget } from './member-list.ts'
 import { linksWithoutLeader } from './member-status.ts'
 import { type ClusterState, type Member, quorum, runsWithoutData, serving } from './state.ts'
-import { commits, hasLeader, isStalled } from './writes.ts'
+import { commits, isStalled } from './writes.ts'
 
 /** The names of two members that cannot exchange raft messages. */
 export type CutLink = [string, string]

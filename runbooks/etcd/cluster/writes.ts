@@ -6,13 +6,11 @@ import {
   refused,
   runbookCommand,
 } from '../../../lib/errors/problem.ts'
-import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { readAlarms } from './etcdctl-json.ts'
-import { notDead } from './liveness.ts'
-import { reportsNoLeader } from './member-status.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
 
 // Whether members commit writes. Metrics do not show it: a member with a hung disk still reports a leader.
@@ -49,15 +47,6 @@ export const commits = async (member: Member): Promise<boolean> => {
 /** False if the member is stalled, or reports an alarm. */
 export const mayAcceptWrites = async (member: Member): Promise<boolean> =>
   !(await isStalled(member)) && !(await probeCommit(member)).alarms.length
-
-/** If the metrics cannot be read, a commit also shows that the member has a leader. */
-export const hasLeader = async (member: Member): Promise<boolean> => {
-  const { status, isActive, cluster } = member
-  if (!status) return isActive && !(await reportsNoLeader(member)) && commits(member)
-  if (!status.isLearner) return true
-  // A learner starts no election, so it reports its last leader for ever. It needs a peer that is not `dead`, and could lead.
-  return notDead([member]).length > (await hostsWhere(reachable(cluster.members), reportsNoLeader)).length
-}
 
 /** The member is down, a learner, stalled, unreadable or far behind. Check all members before work that pauses one member. */
 export const notServing = async (member: Member): Promise<Problem | undefined> => {

@@ -40,7 +40,10 @@ test('old machines that may still run stop a restore onto new machines, and dead
   const mayRun = await inspect(await clusterWith(withLinks(2, 3), replaced))
   assert.match((await differentMembers(mayRun))!.message, /another address for etcd2, etcd3/)
   assert.equal(await listsEveryMember(mayRun), false)
-  const dead = await inspect(await clusterWith(withLinks(), replaced))
+  const commitsWithoutLinks = await inspect(await clusterWith(withLinks(), replaced))
+  assert.match((await differentMembers(commitsWithoutLinks))!.message, /another address for etcd2, etcd3/)
+  const stalled = { links: [], outputs: { probe_commit: 'stalled' } }
+  const dead = await inspect(await clusterWith({ ...withLinks(), etcd1: stalled }, replaced))
   assert.deepEqual([await differentMembers(dead), await listsEveryMember(dead)], [undefined, true])
 })
 
