@@ -23,7 +23,7 @@ export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni
   suggest([
     options.own.has('set-up') &&
       cluster.backup.elsewhere &&
-      'In a drill, stop here, and continue with step 4 of “Run a restore drill” in docs/restic.md. Otherwise:',
+      'In a drill, ignore all advice, and continue with step 4 of “Run a restore drill” in docs/restic.md. Otherwise:',
     absent.length > 0 && mustStayOff(absent),
     (await mustApplyAccess(cluster)) && [
       use === 'yes' && 'After the steps for Patroni below, run:',

@@ -71,6 +71,8 @@ export async function confirmRestore(run: RestoreRun, question: string) {
       question: empty.length ? text + stayOff : text,
       kept: 'the snapshot',
     })
+  const mayBeDrill = run.options.own.has('set-up') && cluster.backup.elsewhere !== undefined
+  await report(mayBeDrill && warning('In a drill, follow no advice of this run. It would harm production'))
   await report(bringsBackAccess(cluster))
   const use = await patroniUse(cluster)
   // With --keep, the member that has answered may have other keys than the data that stays.

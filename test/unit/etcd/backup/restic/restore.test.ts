@@ -63,6 +63,14 @@ test('latest is refused if two cluster IDs were in use at the same time', async 
   assert.ok(w.holds(production.manifest))
 })
 
+test('a restore that may be a drill warns before its first advice', async () => {
+  for (const words of [[], ['--set-up']]) {
+    const w = restoring(withDrill)
+    await w.restore(['--snapshot', production.manifest.file, ...words])
+    assert.equal(/follow no advice.*brings back the users/.test(JSON.stringify(w.events)), words.length > 0)
+  }
+})
+
 test("latest is refused if a member has the drill's backups", async () => {
   const w = restoring(withDrill)
   w.addBackup('etcd1', drill)
