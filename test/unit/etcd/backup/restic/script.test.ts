@@ -135,3 +135,15 @@ test('a lock that cannot be removed is reported, and the copy counts', () => {
   assert.deepEqual([status, metric > 0], [1, true])
   assert.match(stderr, /the copy is good, but restic cannot remove its locks/)
 })
+
+test('damaged data is not explained as a full repository', () => {
+  for (const error of [
+    'ciphertext verification failed',
+    'load <snapshot/1a>: invalid data returned',
+    'id 1a not found in repository',
+    'blob 1a not found in index',
+  ]) {
+    const { stderr } = copy({ fails: ['backup', error], prune: false })
+    assert.match(stderr, /cannot upload \S+ Stored data is damaged. See "Repair a repository"/)
+  }
+})

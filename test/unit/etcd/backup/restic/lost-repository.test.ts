@@ -1,0 +1,98 @@
+import assert from 'node:assert/strict'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { Problem } from '../../../../../lib/errors/problem.ts'
+import type { Runbook } from '../../../../../lib/steps/run.ts'
+import { backUpPki, isPkiCopyOutdated } from '../../../../../runbooks/etcd/backup/restic/pki.ts'
+import { copyState } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { updateResticCopies } from '../../../../../runbooks/tasks/08-backup/restic.ts'
+import { FUNCTIONS } from '../../../runbooks/edits/hosts.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { simulate } from '../../../simulation/simulation.ts'
+import { withConfig } from '../../../simulation/started.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
+import { simulateServices } from '../../network/fixture.ts'
+import { manifestAt } from '../fixture.ts'
+import { fake, MISSING, put } from './fake-restic.ts'
+
+const named = (name: string, script: Runbook['script']): Runbook => ({
+  ...{ name, number: name.slice(0, 2), title: 'Test', summary: '', examples: [] },
+  script,
+})
+
+/** A directory with a CA key, and a store whose file `id` is the repository. The file `down` is an outage. */
+const site = () => {
+  const directory = join(put('client-ca.key', 'key'), '..')
+  const store = temporaryFolder()
+  const elsewhere = {
+    ...fake(`[ ! -e ${store}/down ] || { echo 'Fatal: connection refused' >&2; exit 1; }
+[ $1 != init ] || exec echo new >${store}/id
+read -r id <${store}/id || { ${MISSING}; }
+case $1 in cat) echo "{\\"id\\": \\"$id\\"}" ;; restore) cp ${directory}/* ${directory}.part ;; esac`),
+    pki: { repository: 'rest:pki', passwordFile: put('password', 'other') },
+  }
+  const { backup, pki, ...rest } = withConfig()
+  const spec = { ...rest, pki: { ...pki, directory }, backup: { ...backup, elsewhere } }
+  const w = simulate(spec)
+  return {
+    w,
+    spec,
+    id: join(store, 'id'),
+    copy: (name = '13-client-access') => w.run(named(name, run => backUpPki(run))),
+    addClient: () => writeFileSync(join(directory, 'app.crt'), 'new'),
+    stop: () => writeFileSync(join(store, 'down'), ''),
+  }
+}
+
+test('the first repository for pki/ needs no question, and only 08-backup may create it again', async () => {
+  const { w, id, copy, addClient } = site()
+  assert.deepEqual([await copy(), w.asked], [1, []])
+  rmSync(id)
+  assert.equal(await copy(), 0)
+  addClient()
+  const { exit, message, details }: Problem = await copy().catch(error => error)
+  assert.deepEqual([exit, message, w.asked], [5, 'rest:pki is gone, with all earlier copies', []])
+  assert.match(adviceText(details.next), /^mount it.*08-backup/s)
+  w.onAsked(() => assert.equal(existsSync(id), false))
+  assert.equal(await copy('08-backup'), 1)
+  assert.match(w.asked.join(), /^rest:pki is gone.*mounted.*Create an empty repository\?$/)
+})
+
+test('a repository with another ID gets a copy of pki/, and a new address needs no question', async () => {
+  const { w, spec, id, copy } = site()
+  await copy()
+  writeFileSync(id, 'real\n')
+  assert.equal(isPkiCopyOutdated(spec), false)
+  assert.deepEqual([await copy(), await copy()], [1, 0])
+  assert.match(readFileSync(join(spec.pki.directory, '.copied'), 'utf8'), /^rest:pki \w+\nreal\n$/)
+  rmSync(id)
+  spec.backup.elsewhere.pki.repository = 'rest:pk'
+  assert.deepEqual([await copy(), w.asked], [1, []])
+})
+
+test('an outage of the repository fails only a run that has changed pki/', async () => {
+  const { w, copy, addClient, stop } = site()
+  await copy()
+  stop()
+  assert.equal(await copy(), 0)
+  addClient()
+  await assert.rejects(copy('08-backup'), ({ details }: Problem) =>
+    /has no current copy/.test(details.state!),
+  )
+  assert.deepEqual(w.asked, [])
+})
+
+test('the repository for backups is created again only after a question', async () => {
+  const { spec, id } = site()
+  const w = simulateServices(spec, {}, { functions: FUNCTIONS })
+  const backUp = () => w.run(named('08-backup', run => updateResticCopies(run, run.members, run.members[0])))
+  await backUp()
+  assert.deepEqual([existsSync(id), w.asked], [true, []])
+  w.write('etcd1', `${copyState}/copied`, JSON.stringify(manifestAt('07:00')))
+  rmSync(id)
+  w.onAsked(() => assert.equal(existsSync(id), false))
+  await backUp()
+  assert.match(w.asked.join(), /^rest:https:..store.etcd is gone.*Create an empty repository\?$/)
+  assert.ok(existsSync(id))
+})
