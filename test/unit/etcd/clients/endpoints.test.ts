@@ -66,6 +66,12 @@ test("a member's connection to its lost address is not a client", async () => {
   assert.doesNotMatch(await change({ etcd3: '10.0.0.53:2' }, { moves: true }), /from the endpoints/)
 })
 
+test('a client next to the lost address of a member still stops its move', async () => {
+  await assert.rejects(change({ etcd3: '10.0.0.54:2' }, { moves: true }), { exit: 5 })
+  const program = { etcd3: '10.0.0.53:2', 'from etcd3': '10.0.0.53:2' }
+  await assert.rejects(change(program, { moves: true }), { exit: 5, message: /^Clients on 10.0.0.53 / })
+})
+
 test('a kube-apiserver that is not connected anywhere stops the removal', async () => {
   await assert.rejects(change({}, { apiserver: true }), {
     exit: 5,

@@ -168,6 +168,13 @@ test('a member that already accepts no writes need not be healthy after new rule
   }
 })
 
+test('a member that is unhealthy only with the new rules rolls them back', async () => {
+  const until_ok = (): string | undefined => (w.rules() ? 'etcd is not healthy' : undefined)
+  const w = running({}, { functions: { until_ok } })
+  await assert.rejects(w.run(preflight, ETCD1), /etcd1 did not accept the change/)
+  assert.equal(w.rules(), undefined)
+})
+
 test('an unlisted member keeps its peer rules until it has left, also on a host without rules', async () => {
   for (const hadRules of [true, false]) {
     const w = running()
