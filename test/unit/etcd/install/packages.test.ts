@@ -181,6 +181,24 @@ test('a missing version is refused with the available versions', async () => {
   assert.match(adviceText(error.next), /^set etcd\.version: 3\.4\.23 .*; or set install\.from: release/)
 })
 
+test('a new machine needs the packages of the members, and only a member with data may change the version', async () => {
+  const advice = async (...withData: string[]) => {
+    const w = simulate(packaged(), {
+      output: (_, script, { name }) => {
+        if (!/^(installed|available)_/.test(script)) return
+        return name === 'etcd3' ? `${DEBIAN.replaceAll('3.4.23', '3.5.16')}refreshed` : DEBIAN
+      },
+    })
+    for (const name of withData) w.write(name, `/var/lib/etcd/${name}.etcd/member`, '')
+    const { exit, details }: Problem = await w.run(install, ['--limit', 'etcd3']).catch(error => error)
+    assert.equal(exit, 5)
+    return adviceText(details.next)
+  }
+  assert.match(await advice('etcd2'), /^reinstall etcd3 with the operating system of etcd2, or add a package/)
+  for (const withData of [[], ['etcd2', 'etcd3']])
+    assert.match(await advice(...withData), /^set etcd\.version: 3\.5\.16/)
+})
+
 const refusals: [string, Partial<ClusterSpec['install']>, string, RegExp][] = [
   ['a wrong revision', { packageVersion: '3.4.23-9' }, DEBIAN, /^5 .*set install.packageVersion: 3.4.23-5/],
   ['a wrong name', { packages: ['etcd-x'] }, DEBIAN, /^5 .*etcd-x \(no such package\) set install.packages/],

@@ -2,13 +2,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Runbook } from '../../../../lib/steps/run.ts'
 import restore from '../../../../runbooks/09-restore.ts'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { firewallRules } from '../../../../runbooks/etcd/inventory/paths.ts'
+import type { RestoreRun } from '../../../../runbooks/tasks/09-restore/options.ts'
+import { admitNewMachines } from '../../../../runbooks/tasks/09-restore/set-up.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { settings } from '../../etcd/backup/restic/fake-restic.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { restorable } from './restorable.ts'
 
 /** Restores a cluster with a firewall. Returns the included runbooks with their hosts, and the advice at the end. */
-const restored = async (emptied: string[], ...words: string[]) => {
+const restored = async (emptied: string[], words: string[] = [], edit = (_: ClusterSpec) => {}) => {
   const w = restorable(3, ({ firewall }) => Object.assign(firewall, { tool: 'nftables' }))
   for (const host of w.cluster.members) {
     if (!emptied.includes(host.name)) w.write(host.name, firewallRules.nftables, '')
@@ -17,6 +21,8 @@ const restored = async (emptied: string[], ...words: string[]) => {
       w.furnish(host, false)
     }
   }
+  const inventory = structuredClone(w.cluster)
+  edit(inventory)
   const included: string[] = []
   const watched: Runbook = {
     ...restore,
@@ -29,12 +35,12 @@ const restored = async (emptied: string[], ...words: string[]) => {
         },
       }),
   }
-  await w.run(watched, ['--snapshot', snapshotOf(0).path, ...words])
+  await w.run(watched, ['--snapshot', snapshotOf(0).path, ...words], inventory)
   return { included, next: adviceText(w.next()) }
 }
 
 test('before a new machine starts, all members get their firewall rules', async () => {
-  const { included, next } = await restored(['etcd2', 'etcd3'], '--set-up')
+  const { included, next } = await restored(['etcd2', 'etcd3'], ['--set-up'])
   assert.ok(included.includes('00 etcd1,etcd2,etcd3'), included.join())
   assert.match(next, /runbooks\/all.ts/)
   assert.deepEqual((await restored(['etcd3'])).included, ['00 etcd1,etcd2,etcd3'])
@@ -44,4 +50,25 @@ test('on the same machines, a restore changes no firewall', async () => {
   const { included, next } = await restored([])
   assert.deepEqual(included, [])
   assert.doesNotMatch(next, /all.ts/)
+})
+
+test('before a member starts at a new address, all members get their firewall rules', async () => {
+  const w = restorable()
+  const moved = { ...w.cluster.members[2]!, address: '10.0.0.33', peerAddress: '10.0.0.33' }
+  const included: string[] = []
+  const admit: Runbook['script'] = run =>
+    admitNewMachines({
+      ...(run as RestoreRun),
+      include: async ({ number }, _, hosts) =>
+        void included.push(`${number} ${hosts!.map(({ name }) => name)}`),
+    })
+  await w.run(admit, [], { ...w.cluster, members: w.cluster.members.with(2, moved) })
+  assert.deepEqual(included, ['00 etcd1,etcd2,etcd3'])
+})
+
+test('only a restore with --set-up and restic may be a drill, which stops before the other steps', async () => {
+  const withRestic = ({ backup }: ClusterSpec) => void Object.assign(backup, { elsewhere: settings() })
+  assert.match((await restored(['etcd3'], ['--set-up'], withRestic)).next, /^In a drill, stop here.*all.ts/s)
+  assert.doesNotMatch((await restored(['etcd3'], [], withRestic)).next, /drill/)
+  assert.doesNotMatch((await restored(['etcd3'], ['--set-up'])).next, /drill/)
 })
