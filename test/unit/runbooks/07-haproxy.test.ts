@@ -4,6 +4,7 @@ import type { Problem } from '../../../lib/errors/problem.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import haproxy from '../../../runbooks/07-haproxy.ts'
 import {
+  balancerSsl,
   haproxyDropIn,
   keepalivedCheckScript,
   keepalivedConfig,
@@ -66,6 +67,14 @@ for (const [name, before, after] of [
 test('health checks need a certificate once all members use TLS', async () => {
   await assert.rejects(simulateServices(PLAIN).run(haproxy), /lb1 has no certificate for health checks/)
   await simulateServices(PLAIN, withoutTls('etcd1')).run(haproxy)
+})
+
+test('health checks need both the CA and a certificate that is not empty', async () => {
+  for (const lost of [
+    { [`lb1 text ${balancerSsl.ca}`]: '' },
+    { [`lb1 file ${balancerSsl.check}`]: { size: 0 } },
+  ])
+    await assert.rejects(dryRun(lost), /lb1 has no certificate for health checks/)
 })
 
 test('a virtual IP in use is refused, unless a keepalived may hold it', async () => {

@@ -24,6 +24,7 @@ for (const runbook of [pki, all])
     assert.match(JSON.stringify(w.events), /Clients then reconnect/)
     await run(runbook)
     assert.deepEqual([changedSinceLoad(lb1), reloads()], [[], 1])
+    assert.doesNotMatch(JSON.stringify(w.events), /is not reloaded/)
     assert.equal(await run(haproxy, {}, '--dry-run'), 0)
   })
 
@@ -37,6 +38,12 @@ test('all.ts loads a new certificate only together with the repaired configurati
   const { w, run, lb1, reloads } = await withLostCertificate()
   w.write('lb1', haproxyConfig, `${lb1.files.get(haproxyConfig)!.text}typo\n`)
   await run(all)
+  assert.equal(reloads(), 1)
+})
+
+test('all.ts loads a new certificate and a new setting with one reload', async () => {
+  const { run, reloads } = await withLostCertificate()
+  await run(all, { 'haproxy.balance': 'leastconn' })
   assert.equal(reloads(), 1)
 })
 

@@ -2,16 +2,19 @@ import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
+import { HEADER } from '../../../lib/resources/files.ts'
 import monitoring from '../../../runbooks/15-monitoring.ts'
 import all from '../../../runbooks/all.ts'
 import { prepareClients } from '../../../runbooks/etcd/clients/folder.ts'
 import { expiringClients } from '../../../runbooks/etcd/health/status/clients.ts'
-import { restoredMarker } from '../../../runbooks/etcd/inventory/paths.ts'
+import { haproxyConfig, restoredMarker } from '../../../runbooks/etcd/inventory/paths.ts'
 import { revokeRemovedLoadBalancers } from '../../../runbooks/tasks/07-haproxy/revoke.ts'
 import { settings } from '../etcd/backup/restic/fake-restic.ts'
-import { NOW } from '../etcd/health/status/fixture.ts'
+import { lb1, NOW } from '../etcd/health/status/fixture.ts'
 import { loaded, withLines } from '../etcd/inventory/helper.ts'
 import { adviceText } from '../simulation/advice.ts'
+import { cluster } from '../simulation/cluster-spec.ts'
+import { simulate } from '../simulation/simulation.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 import { clusterWith } from './edits/fixture.ts'
 import { emptyHosts } from './promises/fixture.ts'
@@ -32,6 +35,24 @@ test('without monitoring.from, all.ts does not name 15-monitoring', async () => 
   const { w, run } = await clusterWith()
   await run(all)
   assert.doesNotMatch(adviceText(w.next()), /15-monitoring/)
+})
+
+test('15-monitoring warns only about load balancers whose exporter is off', async () => {
+  for (const [loadBalancers, statsPort, warns] of [
+    [[lb1], 0, true],
+    [[lb1], 8404, false],
+    [[], 0, false],
+  ] as const) {
+    const spec = { ...cluster(), loadBalancers: [...loadBalancers] }
+    spec.inventory.directory = temporaryFolder()
+    spec.monitoring.from = ['10.0.0.5']
+    spec.haproxy.statsPort = statsPort
+    const w = simulate(spec)
+    w.write('etcd1', '/var/lib/etcd/etcd1.etcd/member', '')
+    for (const { name } of loadBalancers) w.write(name, haproxyConfig, HEADER)
+    await w.run(run => monitoring.script({ ...run, include: async () => {} }))
+    assert.equal(JSON.stringify(w.events).includes('No alert covers the load balancers'), warns)
+  }
 })
 
 const MARKER = '{"format":1,"again":"09-restore.ts","stage":"exchanged","timestamp":"20261121T100000Z"}'

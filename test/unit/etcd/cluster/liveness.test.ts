@@ -4,6 +4,7 @@ import { livenessOf } from '../../../../runbooks/etcd/cluster/liveness.ts'
 import { hasQuorum } from '../../../../runbooks/etcd/cluster/quorum.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { differentMembers, listsEveryMember } from '../../../../runbooks/etcd/health/other-members.ts'
+import { bootstrapMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { clusterWith, DOWN, demo, type Hosts, NO_SSH, statusWith } from '../health/status/fixture.ts'
 
@@ -11,7 +12,7 @@ const SILENT = { outputs: { probe_ports: '10.0.0.13/2380 filtered' } }
 const OPEN = { outputs: { probe_ports: '10.0.0.13/2380 open' } }
 
 const CASES: [string, Hosts, string][] = [
-  ['reports its own status', { etcd1: SILENT, etcd2: SILENT }, 'alive'],
+  ['reports its own status', { etcd1: SILENT, etcd2: SILENT, etcd3: SILENT }, 'alive'],
   ['answers only one peer', { etcd1: SILENT, etcd2: OPEN, etcd3: NO_SSH }, 'alive'],
   ['has links, but answers no peer', { etcd1: SILENT, etcd2: SILENT, etcd3: NO_SSH }, 'unknown'],
   ['has one link left', { etcd1: { ...SILENT, links: [2] }, etcd2: SILENT, etcd3: NO_SSH }, 'unknown'],
@@ -45,6 +46,12 @@ test('old machines that may still run stop a restore onto new machines, and dead
   const stalled = { links: [], outputs: { probe_commit: 'stalled' } }
   const dead = await inspect(await clusterWith({ ...withLinks(), etcd1: stalled }, replaced))
   assert.deepEqual([await differentMembers(dead), await listsEveryMember(dead)], [undefined, true])
+})
+
+test('during a bootstrap, no member counts as running at another address', async () => {
+  const texts = { [bootstrapMarker(demo, demo.members[1]!)]: 'demo-1' }
+  const state = await inspect(await clusterWith({ ...withLinks(2, 3), etcd2: { ...DOWN, texts } }, replaced))
+  assert.equal(await listsEveryMember(state), true)
 })
 
 test('a member that commits proves quorum, so status advises no restore', async () => {

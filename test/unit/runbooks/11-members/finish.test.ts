@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failed, interrupted, type Problem, refused } from '../../../../lib/errors/problem.ts'
+import members from '../../../../runbooks/11-members.ts'
 import { smokeTest } from '../../../../runbooks/etcd/service/smoke-test.ts'
 import { checkCapacity } from '../../../../runbooks/tasks/11-members/checks.ts'
 import { finishAll } from '../../../../runbooks/tasks/11-members/finish.ts'
@@ -10,6 +11,8 @@ import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { started } from '../../simulation/started.ts'
+import { restorable } from '../09-restore/restorable.ts'
+import { smaller } from '../promises/fixture.ts'
 
 /** Runs one step for each of these errors. A step without an error succeeds. */
 const finish = async (errors: (Error | undefined)[], words: string[] = []) => {
@@ -97,4 +100,20 @@ test('keepalived stops on a machine that leaves, unless that is still a load bal
   })
   await w.run(run => releaseVirtualIp(run, [...run.members, run.loadBalancers[0]!]))
   assert.deepEqual(w.log, ['etcd3: systemctl disable --now keepalived.service'])
+})
+
+test('00-preflight runs again at the end only if the firewall has rules for a member that left', async () => {
+  const lastIncluded = async (tool: 'nftables' | 'off') => {
+    const w = restorable(3, ({ firewall }) => Object.assign(firewall, { tool }))
+    const included: string[] = []
+    const script: typeof members.script = run =>
+      members.script({
+        ...run,
+        include: async ({ number }) => void included.push(number),
+        connect: host => run.connect({ ...host, machine: host.name }),
+      })
+    await w.run({ ...members, script }, [], smaller(w))
+    return included.at(-1)
+  }
+  assert.deepEqual([await lastIncluded('nftables'), await lastIncluded('off')], ['00', '08'])
 })

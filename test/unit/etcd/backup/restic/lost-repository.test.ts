@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../../lib/errors/problem.ts'
 import type { Runbook } from '../../../../../lib/steps/run.ts'
-import { backUpPki, isPkiCopyOutdated } from '../../../../../runbooks/etcd/backup/restic/pki.ts'
+import { backUpPki, checkPki, isPkiCopyOutdated } from '../../../../../runbooks/etcd/backup/restic/pki.ts'
 import { copyState } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { updateResticCopies } from '../../../../../runbooks/tasks/08-backup/restic.ts'
 import { FUNCTIONS } from '../../../runbooks/edits/hosts.ts'
@@ -29,7 +29,12 @@ const site = () => {
     ...fake(`[ ! -e ${store}/down ] || { echo 'Fatal: connection refused' >&2; exit 1; }
 [ $1 != init ] || exec echo new >${store}/id
 read -r id <${store}/id || { ${MISSING}; }
-case $1 in cat) echo "{\\"id\\": \\"$id\\"}" ;; restore) cp ${directory}/* ${directory}.part ;; esac`),
+case $1 in
+  cat) echo "{\\"id\\": \\"$id\\"}" ;;
+  backup) cp ./* ${store}/ ;;
+  snapshots) echo '[{"id":"a","time":"2026-01-01"}]' ;;
+  restore) cp ${store}/*.* ${directory}.part ;;
+esac`),
     pki: { repository: 'rest:pki', passwordFile: put('password', 'other') },
   }
   const { backup, pki, ...rest } = withConfig()
@@ -69,6 +74,14 @@ test('a repository with another ID gets a copy of pki/, and a new address needs 
   rmSync(id)
   spec.backup.elsewhere.pki.repository = 'rest:pk'
   assert.deepEqual([await copy(), w.asked], [1, []])
+})
+
+test('a fetched directory is not copied back', async () => {
+  const { w, spec, copy } = site()
+  await copy()
+  rmSync(spec.pki.directory, { recursive: true })
+  await w.run(run => checkPki(run))
+  assert.deepEqual([existsSync(join(spec.pki.directory, 'client-ca.key')), await copy()], [true, 0])
 })
 
 test('an outage of the repository fails only a run that has changed pki/', async () => {

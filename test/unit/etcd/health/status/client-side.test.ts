@@ -1,11 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { unreachable } from '../../../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../../../lib/resources/files.ts'
 import { inspect } from '../../../../../runbooks/etcd/cluster/state.ts'
+import { readCertificates } from '../../../../../runbooks/etcd/health/status/certificates.ts'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
-import { readAsClient } from '../../../../../runbooks/etcd/network/client-reads.ts'
+import { readAsClient, readErrors } from '../../../../../runbooks/etcd/network/client-reads.ts'
+import { issue } from '../../../../../runbooks/etcd/pki/issue.ts'
 import { adviceText } from '../../../simulation/advice.ts'
-import { clusterWith, demo, type Hosts, lb1, NO_SSH, onAllMembers, statusWith } from './fixture.ts'
+import { answering } from '../../network/fixture.ts'
+import { authority, NOW as ISSUED, spec as leaf } from '../../pki/fixtures.ts'
+import { clusterWith, DOWN, demo, type Hosts, lb1, NO_SSH, onAllMembers, statusWith } from './fixture.ts'
 
 // status from the side of a client: does a read get through, and has HAProxy loaded what it should have?
 
@@ -100,6 +105,12 @@ test('a member on the machine of a load balancer is not a client, because it byp
   assert.equal((await readAsClient({ ...state, loadBalancers }))[0]!.error, 'i/o timeout')
 })
 
+test('if every member shares its machine with a load balancer, the members still read', async () => {
+  const state = await inspect(await clusterWith(onAllMembers(failsAt(21))))
+  const loadBalancers = state.members.map(({ machine }) => ({ ...state.loadBalancers[0]!, machine }))
+  assert.equal((await readAsClient({ ...state, loadBalancers }))[0]!.error, 'i/o timeout')
+})
+
 test('the read uses the port of the clients, whatever the file of a load balancer has', async () => {
   const [running] = (await clusterWith({})).loadBalancers
   const texts = {
@@ -165,4 +176,51 @@ test('the old rules of a load balancer are for 00-preflight, and other rules are
     await advice({ lb1: { texts: OLD_RULES }, ...CLOSED }, demo),
     /allow the members and all clients/,
   )
+})
+
+test('a silent virtual IP gets the advice about its holder, which the summary does not name', async () => {
+  const { found, summary } = await judged({ ...BOTH, ...onAllMembers(failsAt(20, 22)) })
+  const [atStandby, atVirtualIp] = found.map(({ next }) => adviceText(next))
+  assert.match(atVirtualIp!, /MAC address of lb1/)
+  assert.doesNotMatch(atStandby!, /MAC address/)
+  assert.doesNotMatch(summary, /is on lb1/)
+  assert.match((await judged(BOTH)).summary, /10\.0\.0\.20 is on lb1/)
+})
+
+test('a finding about the virtual IP does not hide a silent load balancer', async () => {
+  const { lines } = await judged({ lb1: STANDBY, lb2: STANDBY, ...onAllMembers(failsAt(20, 22)) })
+  assert.deepEqual(lines, ['fail virtual-address -', 'fail no-answer lb2'])
+})
+
+test('without a load balancer that is set up, no read fails', async () => {
+  const hosts = { lb1: { texts: { [paths.haproxyConfig]: '' } }, ...onAllMembers(failsAt(21)) }
+  const { lines, summary } = await judged(hosts, demo)
+  assert.doesNotMatch(lines + summary, /no-answer|cannot connect/)
+})
+
+test('a read that times out, or that does not run, has an error', async () => {
+  const errorsWith = async (output?: string) =>
+    readErrors((await answering({ 'etcd1 output read_through': output })).members[0]!, [
+      'http://a',
+      'http://b',
+    ])
+  assert.deepEqual(await errorsWith('http://b context deadline exceeded'), [undefined, 'timed out'])
+  assert.deepEqual(await errorsWith(), ['it did not run', 'it did not run'])
+})
+
+test('a load balancer that refuses the login is not called gone', async () => {
+  const denied = unreachable('no ssh', { kind: 'login-refused', next: 'add your key' })
+  assert.doesNotMatch(adviceText((await judged({ lb1: denied }, demo)).found[0]!.next), /gone for good/)
+})
+
+test('haproxy.cfg is not compared with the template while a member is down', async () => {
+  const [running] = (await clusterWith({})).loadBalancers
+  const texts = { [paths.haproxyConfig]: `${await running!.text(paths.haproxyConfig)}# other\n` }
+  assert.doesNotMatch((await judged({ lb1: { texts }, etcd3: DOWN }, demo)).lines.join(), /outdated/)
+})
+
+test('status reads the expiry from the file that HAProxy loads', async () => {
+  const { certificate } = await issue(leaf(), await authority(), ISSUED)
+  const { loadBalancers } = await clusterWith({ lb1: { outputs: { 'BEGIN CERTIFICATE': certificate } } })
+  assert.equal((await readCertificates(loadBalancers[0]!, ISSUED)).length, 1)
 })

@@ -4,7 +4,9 @@ import { type Problem, unreachable } from '../../../../../lib/errors/problem.ts'
 import { partOf } from '../../../../../lib/steps/run.ts'
 import preflight, { setNamesAndFirewall } from '../../../../../runbooks/00-preflight.ts'
 import { dataDirectory, firewallRules } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { closedPorts } from '../../../../../runbooks/etcd/network/closed-ports.ts'
 import { metricsPortWithoutFirewall } from '../../../../../runbooks/etcd/network/firewall/firewall.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { planOf } from '../../../simulation/plan.ts'
 import type { More } from '../../../simulation/simulation.ts'
 import { type Answers, inventory, simulateServices } from '../fixture.ts'
@@ -141,6 +143,14 @@ test('members must reach both ports with new connections, and load balancers the
     if (blocked.startsWith('lb')) assert.match(await runWith(others, others), fault)
     else await assert.rejects(runWith(others, others), isRolledBack)
   }
+  // lb2 was already cut off, and the new rules also block lb1.
+  await assert.rejects(runWith(needed.slice(0, 5), needed.slice(0, 4)), /did not accept the change/)
+})
+
+test('the rules of a load balancer change, although the members could not connect to it before', async () => {
+  const w = running({ 'lb1 output ss': 'LISTEN 0 9 *:2379 *:* users:(("haproxy",pid=7,fd=3))' })
+  await w.run(partOf(preflight, setNamesAndFirewall), ['--limit', 'lb1'])
+  assert.match(JSON.stringify(w.events), /etcd1 cannot connect to lb1/)
 })
 
 test('while a member is down, the rules change, and a wrong rule still rolls back', async () => {
@@ -185,4 +195,13 @@ test('an unlisted member keeps its peer rules until it has left, also on a host 
     assert.match(w.rules()!, /saddr 10.0.0.13 tcp dport 2380 accept/)
     assert.equal(w.rules()!.includes('saddr 10.9.0.13 tcp dport 2380 accept'), hadRules)
   }
+})
+
+test('a closed port is not blamed on rules that match the inventory', async () => {
+  const w = running({ 'etcd1 output probe_ports': '10.0.0.21/2379 filtered' })
+  await w.run(partOf(preflight, setNamesAndFirewall), ['--limit', 'lb1'])
+  await w.run(async ({ members, loadBalancers }) => {
+    const [closed] = await closedPorts(members[0]!, loadBalancers.slice(0, 1))
+    assert.match(adviceText(closed!.next), /^check the route/)
+  })
 })
