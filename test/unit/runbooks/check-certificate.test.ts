@@ -41,10 +41,10 @@ test('all.ts loads a new certificate only together with the repaired configurati
   assert.equal(reloads(), 1)
 })
 
-test('all.ts loads a new certificate and a new setting with one reload', async () => {
-  const { run, reloads } = await withLostCertificate()
-  await run(all, { 'haproxy.balance': 'leastconn' })
-  assert.equal(reloads(), 1)
+test('as a part of a longer run, 05-pki leaves the reload to that run', async () => {
+  const { w, lb1, reloads } = await withLostCertificate()
+  await w.run([pki])
+  assert.deepEqual([changedSinceLoad(lb1).length > 0, reloads()], [true, 0])
 })
 
 test('07-haproxy reloads a HAProxy that has older files in memory', async () => {

@@ -6,6 +6,7 @@ import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
 import { configurationFiles } from '../../../../runbooks/etcd/clients/configuration.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { cluster, member } from '../../simulation/cluster-spec.ts'
+import { loaded, withLines } from '../inventory/helper.ts'
 import { CLIENTS } from './programs.ts'
 
 const demo: ClusterSpec = {
@@ -55,6 +56,14 @@ test('load balancers are listed with their own port, or as the virtual IP', () =
   const virtualAddress = { address: '10.0.0.20', prefix: 32, routerId: 20 }
   assert.equal(balanced({ virtualAddress }), 'https://10.0.0.20:12379')
   assert.equal(balanced({ virtualAddress, loadBalancers: [] }), undefined)
+})
+
+test('only a client of a load balancer must switch off endpoint discovery', () => {
+  const plain = { ...demo, access: loaded(withLines('access: { app: /app/ }'))[0]!.access }
+  const readme = (spec: ClusterSpec) =>
+    configurationFiles(spec, clientFolders(spec)[0]!, undefined)['README.md']!
+  assert.match(readme(plain), /Switch off endpoint discovery/)
+  assert.doesNotMatch(readme({ ...plain, loadBalancers: [] }), /endpoint discovery/)
 })
 
 test('kubeadm, k0s and kubespray get the endpoints, and the paths where the files are installed', () => {

@@ -17,7 +17,7 @@ const hang = (t: { after: (undo: () => void) => void }, w: Pick<Hosts, 'forge'>,
   t.after(() => w.forge(undefined))
   w.forge((host, query, honest) => {
     if (query.startsWith('change ')) return undefined
-    if (!names.includes(host.name) || !query.includes('/var/backups/etcd/demo')) return honest
+    if (!names.includes(host.name) || !/\/var\/backups\/etcd(\/demo|$)/.test(query)) return honest
     assert.match(query, /^output timeout /, 'this read would hang')
     return '137'
   })
@@ -48,7 +48,7 @@ test('a backup needs one member whose backup directory answers', async t => {
   await w.run(backup, ['--now'])
   assert.deepEqual([...new Set(w.log.map(line => line.split(':')[0]))], ['etcd1'])
   hang(t, w, ALL)
-  assert.match(await refusal(w, backup, ['--now']), /gives no answer/)
+  await assert.rejects(w.run(backup, ['--now']), { exit: 5, level: 'fail', message: /gives no answer/ })
   assert.match(await refusal(w, remove), /gives no answer/)
 })
 
