@@ -4,6 +4,7 @@ import cluster from '../../../../runbooks/04-cluster.ts'
 import backup from '../../../../runbooks/08-backup.ts'
 import remove from '../../../../runbooks/19-remove.ts'
 import all from '../../../../runbooks/all.ts'
+import { takeBackup } from '../../../../runbooks/etcd/backup/save.ts'
 import type { Hosts } from '../../simulation/simulation.ts'
 import { emptyHosts } from '../promises/fixture.ts'
 import { findingsOf, freshCluster, refusal } from './fixture.ts'
@@ -48,7 +49,9 @@ test('a backup needs one member whose backup directory answers', async t => {
   await w.run(backup, ['--now'])
   assert.deepEqual([...new Set(w.log.map(line => line.split(':')[0]))], ['etcd1'])
   hang(t, w, ALL)
-  await assert.rejects(w.run(backup, ['--now']), { exit: 5, level: 'fail', message: /gives no answer/ })
+  assert.match(await refusal(w, backup, ['--now']), /gives no answer/)
+  // The backup before an upgrade or a move.
+  assert.match(await refusal(w, run => takeBackup(run, run.members).then(() => {})), /gives no answer/)
   assert.match(await refusal(w, remove), /gives no answer/)
 })
 
