@@ -18,6 +18,8 @@ jobs:
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
       - run: install -m 644 hosts.yaml /srv/etcd/hosts.yaml
+      # If operators have their own pki/:
+      # - run: zx /etcd-runbooks/runbooks/05-pki.ts --fetch --cluster all --hosts /srv/etcd/hosts.yaml
       - name: Renew certificates
         run: /etcd-runbooks/examples/renew-certificates.sh
       - name: Defragment

@@ -10,6 +10,8 @@ default:
   before_script:
     - install -m 644 hosts.yaml /srv/etcd/hosts.yaml
     - cd /etcd-runbooks
+    # If operators have their own pki/:
+    # - zx runbooks/05-pki.ts --fetch --cluster all --hosts /srv/etcd/hosts.yaml
 renew:
   stage: renew
   script:

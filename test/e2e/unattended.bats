@@ -10,8 +10,10 @@ load cluster/cluster.bash
 OPERATOR=lb2
 
 setup_file() {
-  lab_up e2e-unattended --lbs 2
-  alter "/ $OPERATOR: /d; /^    etcd:\$/a\\      config: { quota-backend-bytes: 40000000 }"
+  lab_up e2e-unattended --members 4 --lbs 2
+  SPARE=$(address etcd4)
+  export SPARE
+  alter "/ $OPERATOR: /d; / etcd4: /d; /^    etcd:\$/a\\      config: { quota-backend-bytes: 40000000 }"
   on $OPERATOR install /dev/stdin /usr/local/bin/node <"$(command -v node)"
   on $OPERATOR node --version || skip 'this Node.js needs libraries that a lab host lacks'
 
@@ -23,14 +25,36 @@ setup_file() {
   # shellcheck disable=SC2046 # one word for each package
   copy "$ROOT" /opt/etcd-runbooks package.json bin lib runbooks examples \
     $(cd "$ROOT" && npm ls --omit=dev --all --parseable | grep -o 'node_modules/.*')
-  copy "$ROOT/test/lab" /srv/etcd "keys/$LAB" "pki/$LAB"
-  on $OPERATOR tee /srv/etcd/hosts.yaml hosts.yaml <"$INVENTORY"
-  on $OPERATOR sh -ec 'ln -s /opt/etcd-runbooks /etcd-runbooks
-    cp /opt/etcd-runbooks/examples/*.service /opt/etcd-runbooks/examples/*.timer /etc/systemd/system/
-    echo DefaultTimerAccuracySec=1s >>/etc/systemd/system.conf'
+  copy "$ROOT/test/lab" /opt/etcd-runbooks "pki/$LAB"
+  on $OPERATOR tee /opt/etcd-runbooks/hosts.yaml <"$INVENTORY"
+  on $OPERATOR sh -ec "cd /opt/etcd-runbooks; $(page_step 7)
+    systemctl disable --now etcd-renew.timer etcd-defragment.timer etcd-drift.timer
+    rm -f /var/lib/systemd/timers/stamp-etcd-*
+    ln -s /opt/etcd-runbooks /etcd-runbooks
+    echo DefaultTimerAccuracySec=1s >>/etc/systemd/system.conf
+    ln -s git /usr/bin/git-upload-pack"
+  # The lab has no package of git, and no mail server.
+  on $OPERATOR install /dev/stdin /usr/bin/git <"$(command -v git)"
+  printf '#!/bin/sh\n{ echo "$*"; cat; } >>/root/mail\n' | on $OPERATOR install /dev/stdin /usr/bin/mail
+  copy "$ROOT/test/lab" /srv/etcd "keys/$LAB"
+  on $OPERATOR tee hosts.yaml <"$INVENTORY"
 }
 
 teardown_file() { lab_down; }
+
+page_step() { sed -n "/^\*\*$1\. /,/^\`\`\`\$/p" "$ROOT/docs/production.md" | sed '1,/^```sh/d; $d' | grep .; } # NUMBER
+
+# operate NAME [FLAG…]: runs a runbook as step 7 says
+operate() { on $OPERATOR sh -ec "$(page_step 7 | tail -n 1); zx runbooks/$1.ts ${*:2}"; }
+
+mailed() { on $OPERATOR grep -F -e "$1" /root/mail; }
+
+jobs_pass() {
+  set_time 02:17:00
+  for job in renew defragment drift; do
+    on $OPERATOR sh -c "systemctl start etcd-$job || ! journalctl -o cat -n 40 -u etcd-$job" || return
+  done
+}
 
 copy() { tar -c -C "$1" "${@:3}" | on $OPERATOR sh -c "mkdir -p $2 && tar -x -C $2"; } # FROM TO PATH…
 
@@ -107,10 +131,13 @@ is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance 
   unchanged 14-maintenance
 }
 
-@test "F14: a timer reports drift as a failed unit" {
+@test "F14: a timer reports drift as a failed unit, and by mail" {
+  on $OPERATOR sh -ec "$(page_step 8)"
+  eventually 20 mailed 'etcd-drift.service failed on'
   on lb1 sh -c 'echo "# by hand" >>/etc/haproxy/haproxy.cfg'
   run -10 fire etcd-drift 04:59:48
   [[ $output == *'-# by hand'* && $(on $OPERATOR systemctl --failed) == *etcd-drift.service* ]]
+  eventually 20 mailed '-# by hand'
 }
 
 @test "F14: the commands of both pipelines report drift, and pass after the repair" {
@@ -121,8 +148,36 @@ is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance 
 }
 
 @test "G7: a run does not reboot its own machine" {
-  alter
-  on $OPERATOR tee /srv/etcd/hosts.yaml <"$INVENTORY"
-  run -5 on $OPERATOR sh -c "cd /etcd-runbooks; bin/zx runbooks/18-reboot.ts --hosts /srv/etcd/hosts.yaml --yes --limit $OPERATOR"
+  sed '/ etcd4: /d' "$BATS_FILE_TMPDIR/inventory" | on $OPERATOR tee /srv/etcd/with-operator.yaml
+  run -5 operate 18-reboot --hosts with-operator.yaml --yes --limit $OPERATOR
   [[ $output == *"Not rebooting $OPERATOR: this command runs on it"* ]]
+}
+
+@test "F14: the jobs keep working after a new client and a replaced member" {
+  on $OPERATOR sh -c 'echo "    access: { billing: /billing/ }" >>/srv/etcd/hosts.yaml'
+  operate 13-client-access --yes
+  fault kill etcd2
+  on $OPERATOR sed -i "s/^      etcd2: .*/      etcd2: $SPARE/" /srv/etcd/hosts.yaml
+  operate 11-members --yes
+  jobs_pass
+}
+
+@test "F14: with the fetch, the jobs keep working after a colleague has added a client" {
+  on lb1 useradd -m -p '*' store
+  on lb1 install -D -m 644 /root/.ssh/authorized_keys /home/store/.ssh/authorized_keys
+  local ssh_files="identityFile: keys/$LAB/id_ed25519, knownHostsFile: keys/$LAB/known_hosts" store=sftp:store@$(address lb1)
+  on $OPERATOR sh -ec "cd /srv/etcd; umask 077; mkdir secrets; echo one >secrets/restic; echo two >secrets/pki
+    command -v restic || { apt-get -qq update && apt-get -qq install -y restic >/dev/null; }
+    echo '    backup: { elsewhere: { repository: $store:etcd, passwordFile: secrets/restic, $ssh_files,
+      pki: { repository: $store:pki, passwordFile: secrets/pki } } }' >>hosts.yaml"
+  operate all --yes
+  on $OPERATOR sh -ec 'git config --global user.name a; git config --global user.email a@example.com
+    cp -a /srv/etcd /root/colleague; cd /root/colleague; printf "*\n!hosts.yaml\n" >.gitignore
+    git init -q; git add -A; git commit -qm first; git clone -q --no-checkout . /root/clone
+    mv /root/clone/.git /srv/etcd; cp .gitignore /srv/etcd; git -C /srv/etcd reset -q
+    sed -i "s|access: {|& shop: /shop/,|" hosts.yaml; git commit -qam second
+    /opt/etcd-runbooks/bin/zx runbooks/13-client-access.ts --yes'
+  run ! on $OPERATOR systemctl start etcd-drift
+  on $OPERATOR sh -ec "$(grep -A 1 '^for job in' "$ROOT/docs/fleet.md")"
+  jobs_pass
 }
