@@ -10,6 +10,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile, walDirectory, walFilesDirectory } from '../inventory/paths.ts'
+import { BUILT_BY_HAND } from '../pki/old-directory.ts'
 import { MOVE_DATA } from './disk-space.ts'
 import { countClusters } from './identity.ts'
 import { isRebuilt, lostSettingsFile } from './lost-settings.ts'
@@ -70,9 +71,6 @@ const adviceIfInUse = async (members: Member[]): Promise<Advice> => {
     `An etcd outside of ${UNIT} may use the data on ${names(hosts)}, so leave the data there. To adopt or move that etcd, see docs/coming-from.md`
   )
 }
-
-export const BUILT_BY_HAND =
-  'If you built this cluster by hand from the scripts, see runbooks/README.md, “Take over a cluster”.'
 
 /** For a member whose etcd.service another tool has set up. */
 export const adoptionAdvice = ({ address }: Member): Advice => [

@@ -12,7 +12,6 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { listed, listedFew, names } from '../../../lib/util/text.ts'
-import { BUILT_BY_HAND } from '../cluster/other-etcd.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { CA_KINDS, type CaKind, caPaths, isExternalCa } from './ca.ts'
 import { hasNextCa, managedCas } from './ca-lifecycle.ts'
@@ -31,6 +30,9 @@ export const FETCH_PKI: Advice = [
   'update the inventory, fetch the newest copy from restic, and run this again:',
   runbookCommand('05-pki', '--fetch'),
 ]
+
+export const BUILT_BY_HAND =
+  'If you built this cluster by hand from the scripts, see runbooks/README.md, “Take over a cluster”.'
 
 const howToUpdate = ({ backup, pki }: Cluster): Advice => [
   backup.elsewhere?.pki
