@@ -33,18 +33,19 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
   const { members, loadBalancers } = cluster
   await Promise.allSettled([
     ...hostsOf(cluster).flatMap(host => [readFiles(host), optionalSystemTrust(host), serialsOf(host)]),
-    ...members.flatMap(host => [etcdUser(host), backupsOn(host), compare(host, revokeSerials([]))]),
+    ...members.flatMap(host => [etcdUser(host), host.shareHangs(), compare(host, revokeSerials([]))]),
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host), dropInValues(host)]),
     ...loadBalancers.flatMap(host => [oldWorkers(host), unloadedFiles(host)]),
     ...hostsOf(cluster).map(host => needrestartOverride(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
     ...members.map(readCopyService),
     ...members.map(removalOfOldMetrics),
-    ...members.map(host => host.file(paths.backupDirectory(cluster))),
     otherDirectories(cluster),
     missingCopyProgram(members),
     unownedCredentials(cluster),
     inspect(cluster).then(state =>
       Promise.all([
+        // These wait for `shareHangs`. Outside this list, they would cost a fast host its own round trip.
+        ...members.flatMap(host => [backupsOn(host), host.file(paths.backupDirectory(cluster))]),
         findingsOn([...state.members, ...loadBalancers], { dryRun: true }),
         conflictingSettings(state.members),
         leader(state) && refusesWrites(state),
