@@ -66,9 +66,12 @@ test('before a member starts at a new address, all members get their firewall ru
   assert.deepEqual(included, ['00 etcd1,etcd2,etcd3'])
 })
 
-test('only a restore with --set-up and restic may be a drill, which stops before the other steps', async () => {
+test('only a restore with --set-up and restic may be a drill, which is told to ignore the other steps', async () => {
   const withRestic = ({ backup }: ClusterSpec) => void Object.assign(backup, { elsewhere: settings() })
-  assert.match((await restored(['etcd3'], ['--set-up'], withRestic)).next, /^In a drill, stop here.*all.ts/s)
+  assert.match(
+    (await restored(['etcd3'], ['--set-up'], withRestic)).next,
+    /^In a drill, ignore all advice.*all.ts/s,
+  )
   assert.doesNotMatch((await restored(['etcd3'], [], withRestic)).next, /drill/)
   assert.doesNotMatch((await restored(['etcd3'], ['--set-up'])).next, /drill/)
 })
