@@ -66,7 +66,7 @@ test('before a member starts at a new address, all members get their firewall ru
   assert.deepEqual(included, ['00 etcd1,etcd2,etcd3'])
 })
 
-test('only a restore with --set-up and restic may be a drill, which is told to ignore the other steps', async () => {
+test('only a restore with --set-up and restic may be a drill, which must ignore the other steps', async () => {
   const withRestic = ({ backup }: ClusterSpec) => void Object.assign(backup, { elsewhere: settings() })
   assert.match(
     (await restored(['etcd3'], ['--set-up'], withRestic)).next,
