@@ -8,20 +8,11 @@ import { ago, bytes, listed, names } from '../lib/util/text.ts'
 import { clientsOf } from './etcd/clients/endpoints.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { comparableHashes } from './etcd/cluster/data-comparison.ts'
-import { MOVE_DATA, tooLittleSpace, WAL_FILES } from './etcd/cluster/disk-space.ts'
-import { livenessOf } from './etcd/cluster/liveness.ts'
 import { writeJson } from './etcd/cluster/marker.ts'
 import { unlistedMembers } from './etcd/cluster/member-list.ts'
 import { fullDatabase, isFragmented, raiseQuota } from './etcd/cluster/quota.ts'
-import {
-  type ClusterState,
-  inspect,
-  inspectMember,
-  inspectMembers,
-  type Member,
-  membersOf,
-} from './etcd/cluster/state.ts'
-import { corruptAlarm, isFull, isStalled, notServing } from './etcd/cluster/writes.ts'
+import { inspect, inspectMember, inspectMembers, type Member, membersOf } from './etcd/cluster/state.ts'
+import { corruptAlarm, isFull, notServing } from './etcd/cluster/writes.ts'
 import { installedEtcd } from './etcd/install/release.ts'
 import { hostsOf } from './etcd/inventory/cluster.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
@@ -33,6 +24,12 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains, lastBackend, whileDrained } from './etcd/network/drain.ts'
 import { leaderLast, transferLeadership, untilHealthy } from './etcd/service/restart.ts'
 import { cannotRestart, notConnected, quorumWouldBeLost } from './etcd/service/restart-checks.ts'
+import {
+  fitsWithoutCopy,
+  noSpaceForCopy,
+  noSpaceToRecover,
+  unreadDisks,
+} from './tasks/14-maintenance/free-space.ts'
 import { showUsage } from './tasks/14-maintenance/usage.ts'
 
 /** The result of a member's last defragmentation. It stays until the next reboot. */
@@ -154,7 +151,7 @@ export default runbook(
       })
       if (leftOut.length)
         await report(
-          warning(`The database on ${names(leftOut)} is still full, and can raise the alarm again`, {
+          warning(`The database on ${names(leftOut)} may still be full, and can raise the alarm again`, {
             next: [
               `as soon as it ${absent.length ? 'serves again' : 'is in the inventory'}, run:`,
               runbookCommand('14-maintenance'),
@@ -310,47 +307,6 @@ async function neededByClients({ options }: Run, member: Member, doing = `Not de
   return firstFailure(
     quorumWouldBeLost(member, options.allowDowntime, doing),
     !options.allowDowntime && !(await isFull(member.cluster)) && lastBackend(member, doing),
-  )
-}
-
-/**
- * Every running member applies a compaction, which copies each page that it changes. So the file can first grow by the part in use.
- * With values of 100 kB it grew by 74 %. The log of a full cluster also grows, because it records the refused writes.
- */
-async function noSpaceToRecover(member: Member, compacts: boolean) {
-  if (!member.status || (await isStalled(member))) return
-  const [size, work] = compacts ? [member.status.used, 'a compaction'] : [0, 'its log']
-  return tooLittleSpace(member, size, work, WAL_FILES / 2)
-}
-
-/** A member outside the inventory, or without ssh, also applies the compaction. `unknown` passes: it may have just lost power. */
-function unreadDisks(state: ClusterState) {
-  const unread = (state.lists[0]?.members ?? []).filter(
-    ({ id }) => !state.members.some(one => one.status?.id === id),
-  )
-  return unread.map(
-    async entry =>
-      (await livenessOf(state, entry)) === 'alive' &&
-      refused(`${entry.name} runs, but this run cannot read its free space`, {
-        because: 'a compaction can fill its disk',
-        next: `list ${entry.name} in the inventory at its current address, and repair ssh. Or switch it off. Then run the same command again`,
-      }),
-  )
-}
-
-/** etcd writes the new database next to the old database. A full cluster needs only the next log file. */
-async function noSpaceForCopy(member: Member) {
-  const log = (await isFull(member.cluster)) ? WAL_FILES / 2 : WAL_FILES
-  return tooLittleSpace(member, member.status?.used ?? 0, 'a defragmentation', log)
-}
-
-/** After the quota was raised, the alarm can end without a defragmentation that has no room. Returns a warning then. */
-async function fitsWithoutCopy(host: Host) {
-  const member = await inspectMember(host)
-  const problem = !fullDatabase({ members: [member] }) && (await noSpaceForCopy(member))
-  return (
-    problem &&
-    warning(`Not defragmenting: ${problem.message}`, { next: ['free space there soon.', MOVE_DATA] })
   )
 }
 

@@ -56,7 +56,7 @@ export const validUrls = (urls: unknown): string[] =>
  * The first eight IP addresses among these words, with IPv6 as in RFC 5952. Each can become a firewall rule.
  * It leaves out a zone, an unspecified address, and IPv4 inside IPv6, which programs spell in different ways.
  */
-export const validAddresses = (words: readonly string[] | null = []): string[] => {
+export const validAddresses = (words?: readonly string[] | null): string[] => {
   const addresses = (words ?? [])
     .filter(word => isIP(word) && !word.includes('%'))
     .map(word => (isIP(word) === 4 ? word : new URL(`http://[${word}]`).hostname.slice(1, -1)))

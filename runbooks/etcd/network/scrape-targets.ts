@@ -10,7 +10,7 @@ type Target = { name: string; address: string }
 /** The load balancers and the virtual IP, if HAProxy's exporter is open. */
 export const scrapedLoadBalancers = (cluster: ClusterSpec): Target[] => {
   const { loadBalancers, virtualAddress, haproxy, monitoring } = cluster
-  if (!monitoring.from.length || !haproxy.statsPort || !loadBalancers.length) return []
+  if (!monitoring.from.length || !haproxy.statsPort) return []
   return virtualAddress ? [...loadBalancers, { ...virtualAddress, name: 'virtual IP' }] : loadBalancers
 }
 

@@ -105,7 +105,7 @@ test('a full cluster takes writes again although a machine is off', async () => 
   await w.run(maintenance, ['--without', 'etcd3'])
   assert.equal(w.database.alarm, false)
   assert.match(w.asked[0]!, /Without etcd3, reads may pause too. Defragment etcd2, etcd1,/)
-  assert.match(JSON.stringify(w.events), /etcd3 is still full, and can raise the alarm again/)
+  assert.match(JSON.stringify(w.events), /etcd3 may still be full, and can raise the alarm again/)
 })
 
 test('no member pauses if another member goes down while the question is open', async t => {

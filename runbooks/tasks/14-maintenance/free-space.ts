@@ -1,0 +1,48 @@
+import { refused, warning } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { MOVE_DATA, tooLittleSpace, WAL_FILES } from '../../etcd/cluster/disk-space.ts'
+import { livenessOf } from '../../etcd/cluster/liveness.ts'
+import { fullDatabase } from '../../etcd/cluster/quota.ts'
+import { type ClusterState, inspectMember, type Member } from '../../etcd/cluster/state.ts'
+import { isFull, isStalled } from '../../etcd/cluster/writes.ts'
+
+/**
+ * Every running member applies a compaction, which copies each page that it changes. So the file can first grow by the part in use.
+ * With values of 100 kB it grew by 74 %. The log of a full cluster also grows, because it records the refused writes.
+ */
+export async function noSpaceToRecover(member: Member, compacts: boolean) {
+  if (!member.status || (await isStalled(member))) return
+  const [size, work] = compacts ? [member.status.used, 'a compaction'] : [0, 'its log']
+  return tooLittleSpace(member, size, work, WAL_FILES / 2)
+}
+
+/** A member outside the inventory, or without ssh, also applies the compaction. `unknown` passes: it may have just lost power. */
+export function unreadDisks(state: ClusterState) {
+  const unread = (state.lists[0]?.members ?? []).filter(
+    ({ id }) => !state.members.some(one => one.status?.id === id),
+  )
+  return unread.map(
+    async entry =>
+      (await livenessOf(state, entry)) === 'alive' &&
+      refused(`${entry.name} runs, but this run cannot read its free space`, {
+        because: 'a compaction can fill its disk',
+        next: `list ${entry.name} in the inventory at its current address, and repair ssh. Or switch it off. Then run the same command again`,
+      }),
+  )
+}
+
+/** etcd writes the new database next to the old database. A full cluster needs only the next log file. */
+export async function noSpaceForCopy(member: Member) {
+  const log = (await isFull(member.cluster)) ? WAL_FILES / 2 : WAL_FILES
+  return tooLittleSpace(member, member.status?.used ?? 0, 'a defragmentation', log)
+}
+
+/** After the quota was raised, the alarm can end without a defragmentation that has no room. Returns a warning then. */
+export async function fitsWithoutCopy(host: Host) {
+  const member = await inspectMember(host)
+  const problem = !fullDatabase({ members: [member] }) && (await noSpaceForCopy(member))
+  return (
+    problem &&
+    warning(`Not defragmenting: ${problem.message}`, { next: ['free space there soon.', MOVE_DATA] })
+  )
+}
