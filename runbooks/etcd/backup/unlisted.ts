@@ -36,6 +36,7 @@ const withoutManifest = (place: string, directory: string, files: string[]) => {
 export const unlistedOnMember = async (host: Host): Promise<Problem | undefined> => {
   const { cluster, name } = host
   if (host.unreachable) return warning(`${name} is unreachable, so its backups are not listed`)
+  if (await host.shareHangs()) return warning(`The backup directory of ${name} hangs, ${LEFT_OUT}`)
   const [output, installed] = await Promise.all([
     host.output(listManifests(cluster)),
     installedPath(host, 'DIRECTORY').catch(() => false),

@@ -40,6 +40,7 @@ test('status names a backup directory that hangs, and all.ts refuses it', async 
   const w = await freshCluster()
   hang(t, w, ['etcd2'])
   assert.match((await findingsOf(w)).join(), NO_ANSWER)
+  assert.doesNotMatch(JSON.stringify(w.events), /grep -R/, 'this advice would hang')
   assert.match(await refusal(w, all), NO_ANSWER)
 })
 
