@@ -27,7 +27,7 @@ setup_file() {
     $(cd "$ROOT" && npm ls --omit=dev --all --parseable | grep -o 'node_modules/.*')
   copy "$ROOT/test/lab" /opt/etcd-runbooks "pki/$LAB"
   on $OPERATOR tee /opt/etcd-runbooks/hosts.yaml <"$INVENTORY"
-  on $OPERATOR sh -ec "cd /opt/etcd-runbooks; $(page_step 7)
+  on $OPERATOR sh -ec "cd /opt/etcd-runbooks; $(commands_of_step 7)
     systemctl disable --now etcd-renew.timer etcd-defragment.timer etcd-drift.timer
     rm -f /var/lib/systemd/timers/stamp-etcd-*
     ln -s /opt/etcd-runbooks /etcd-runbooks
@@ -42,10 +42,8 @@ setup_file() {
 
 teardown_file() { lab_down; }
 
-page_step() { sed -n "/^\*\*$1\. /,/^\`\`\`\$/p" "$ROOT/docs/production.md" | sed '1,/^```sh/d; $d' | grep .; } # NUMBER
-
 # operate NAME [FLAG…]: runs a runbook as step 7 says
-operate() { on $OPERATOR sh -ec "$(page_step 7 | tail -n 1); zx runbooks/$1.ts ${*:2}"; }
+operate() { on $OPERATOR sh -ec "$(commands_of_step 7 | tail -n 1); zx runbooks/$1.ts ${*:2}"; }
 
 mailed() { on $OPERATOR grep -F -e "$1" /root/mail; }
 
@@ -132,7 +130,7 @@ is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance 
 }
 
 @test "F14: a timer reports drift as a failed unit, and by mail" {
-  on $OPERATOR sh -ec "$(page_step 8)"
+  on $OPERATOR sh -ec "$(commands_of_step 8)"
   eventually 20 mailed 'etcd-drift.service failed on'
   on lb1 sh -c 'echo "# by hand" >>/etc/haproxy/haproxy.cfg'
   run -10 fire etcd-drift 04:59:48

@@ -92,3 +92,9 @@ kill_at() {
     *) printf '%s\n' "${@:SRANDOM % $# + 1:1}" ;;
   esac
 }
+
+# commands_of_step NUMBER: of docs/production.md. It fails if the step has none.
+commands_of_step() {
+  awk -v step="$1" '/^\*\*[0-9]\. / { inside = $1 == "**" step "." } /^```$/ { code = 0 } inside && code; /^```sh/ { code = 1 }' \
+    "$ROOT/docs/production.md" | grep .
+}

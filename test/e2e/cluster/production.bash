@@ -72,9 +72,7 @@ page_step() {
   # shellcheck disable=SC2317,SC2329 # the page calls it
   npx() { answered "$(basename "$2" .ts)" "${@:3}"; }
   local commands
-  commands=$(awk -v step="$1" '/^\*\*[0-9]\. / { inside = $1 == "**" step "." } /^```$/ { code = 0 } inside && code; /^```sh/ { code = 1 }' \
-    "$ROOT/docs/production.md")
-  [ "$commands" ]
+  commands=$(commands_of_step "$1")
   eval "${commands//10.0.0.31/$NET.$STORE}"
 }
 
