@@ -43,7 +43,7 @@ setup_file() {
 teardown_file() { lab_down; }
 
 # operate NAME [FLAG…]: runs a runbook as step 7 says
-operate() { on $OPERATOR sh -ec "$(commands_of_step 7 | tail -n 1); zx runbooks/$1.ts ${*:2}"; }
+operate() { on $OPERATOR sh -ec "cd /srv/etcd; zx runbooks/$1.ts ${*:2}"; }
 
 mailed() { on $OPERATOR grep -F -e "$1" /root/mail; }
 
