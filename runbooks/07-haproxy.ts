@@ -19,7 +19,8 @@
 //   mode tcp
 //   option httpchk
 //   http-check send meth GET uri /readyz ver HTTP/1.1 hdr Host localhost
-//   default-server check inter 1s downinter 250ms fall 2 rise 2 on-marked-down shutdown-sessions check-ssl …
+//   default-server check inter 1s downinter 250ms fall 2 rise 2 on-marked-down shutdown-sessions check-ssl
+//     verify required ca-file /etc/haproxy/etcd/client-ca.crt crt /etc/haproxy/etcd/check/tls.pem …
 //   server etcd1 10.0.0.11:2379 verifyhost etcd1
 //
 // Inventory defaults: `haproxy: { port: 2379, balance: roundrobin, timeoutSeconds: 3600 }`

@@ -40,7 +40,10 @@ test('each line that a header shows of a file is in that file', () => {
     const script = `runbooks/${name}.ts`
     const page = textOf(pageOf(script)).replace(/(?<=\/opt\/etcd\/)[\d.]+(?=\/)/g, DEFAULT_VERSION)
     const written = page.split('\n').map(line => line.trim())
-    for (const line of coreOf(script).trim().split(/\n */)) {
+    for (const line of coreOf(script)
+      .replace(/\n {4}/g, ' ')
+      .trim()
+      .split(/\n */)) {
       const matches = (one: string) => (line.endsWith('…') ? one.startsWith(line.slice(0, -1)) : one === line)
       assert.ok(written.some(matches), `${script}: ${line}`)
     }
