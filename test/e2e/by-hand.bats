@@ -82,6 +82,8 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
   run -5 runbook all --dry-run
   leads_there 'did not set up etcd.service'
   each sh -ec "$(grep '# on each member$' "$ROOT/runbooks/README.md")"
+  run -5 runbook 00-preflight
+  leads_there 'is taken by haproxy'
   on lb1 sh -ec "$(grep '# on each load balancer$' "$ROOT/runbooks/README.md")"
   run -5 runbook all --dry-run
   leads_there 'already trusts a client CA'
@@ -89,7 +91,9 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
 
 @test "H8: the scripts take the cluster over, with its data and its CAs" {
   id=$(cluster_id)
-  (cd "$MADE" && eval "$(grep -F CLONE/pki "$ROOT/runbooks/README.md" | sed "s/demo/$LAB/g; s|CLONE|$ROOT/test/lab|g")")
+  copy_cas=$(grep -F DIRECTORY/pki "$ROOT/runbooks/README.md" | sed "s/NAME/$LAB/g; s|DIRECTORY|$ROOT/test/lab|g")
+  (cd "$MADE" && eval "$copy_cas")
+  run ! eval "cd $MADE && $copy_cas" # it would replace the CAs of another cluster
   run -5 runbook all --dry-run
   [[ $output == *'add --adopt'* ]]
   run -10 runbook all --adopt --dry-run
@@ -101,6 +105,16 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
   [ "$(cluster_id)" = "$id" ]
   [ "$(through_lb1 get /hello --print-value-only)" = world ]
   for ca in client peer; do on etcd2 cat /etc/etcd/ssl/$ca-ca.crt | cmp - "$MADE/$ca-ca.crt"; done
+}
+
+@test "H8: the last step leaves no key from before on the hosts" {
+  has_old_key() { cat "$MADE"/*.key | grep -v -e ----- | grep '.\{64\}' | on "$1" grep -rlFf - /etc; }
+  has_old_key etcd1
+  for host in $MEMBERS lb1; do
+    on "$host" sh -ec "$(grep -o 'rm -rf [^`]*' "$ROOT/runbooks/README.md")"
+    run -1 has_old_key "$host"
+  done
+  on lb1 test -s /etc/haproxy/haproxy.cfg.by-hand
 }
 
 @test "H8: its certificates renew, and those from before still work" {

@@ -12,6 +12,7 @@ import { closedPorts } from '../../network/closed-ports.ts'
 import { otherFirewalls } from '../../network/firewall/firewall.ts'
 import { installedRules } from '../../network/firewall/in-use.ts'
 import { hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
+import { BUILT_BY_HAND } from '../../pki/old-directory.ts'
 
 /** Checks that the host is the machine in the inventory, that its ports are free, and that it reaches the members. */
 export const networkProblems = (host: Host): Problems => [
@@ -199,6 +200,7 @@ const portsInUse = (host: Host) =>
       next: [
         `stop it, or choose another ${key}:`,
         onHost(host, pid ? `systemctl status ${pid}` : `ss -ltnp sport = :${port}`),
+        name === 'haproxy' && BUILT_BY_HAND,
       ],
     })
   })
