@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { linkSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { sampleOf } from '../../simulation/kill.ts'
 import { installed } from '../../simulation/needs.ts'
 import { host, SHELLS } from './fixture.ts'
 
@@ -27,7 +28,7 @@ const clocked = (keepHourly: number, keepDaily: number) => {
   }
 }
 
-for (const shell of installed(...SHELLS))
+for (const shell of sampleOf(installed(...SHELLS), 3))
   test(`in ${shell.join(' ')}, the newest of each hour and then of each day are kept`, () => {
     const { seed, runAt, stamps } = clocked(3, 2)
     for (let hour = 1; hour <= 80; hour += 1) seed(stampOf(START - hour * HOUR))

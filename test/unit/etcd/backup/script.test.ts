@@ -114,7 +114,7 @@ test(
     const ends = [30, 30_000].map((days, at) => {
       const file = join(ssl, ['server/tls.crt', 'client-ca.crt'][at]!)
       openssl(
-        ...`req -x509 -newkey rsa:2048 -nodes -days ${days} -subj /CN=301231235959Z -keyout /dev/null -out ${file}`.split(
+        ...`req -x509 -newkey ed25519 -nodes -days ${days} -subj /CN=301231235959Z -keyout /dev/null -out ${file}`.split(
           ' ',
         ),
       )
