@@ -24,7 +24,7 @@ holders() { for host in etcd3 etcd4 lb2; do on "$host" ip -o address show to "$N
   run -0 runbook 11-members --yes --confirm-cluster "$LAB"
   sleep 3 # longer than keepalived waits for a peer
   [ "$(holders)" = 1 ]
-  [[ $output == *"load balancer at $NET.13 still runs"*'Next: '*'07-haproxy.ts'* ]]
+  [[ $output == *'former load balancer still runs'*'Next: '*'07-haproxy.ts'* ]]
   runbook 07-haproxy --yes
   unchanged all
 }
