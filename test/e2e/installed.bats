@@ -68,7 +68,8 @@ haproxy_does() { on lb1 curl -s --unix-socket /run/haproxy/admin.sock "gopher://
   on lb1 sh -ec 'cd /etc/haproxy/etcd/check; pem=$(cat tls.crt; sed -n "/BEGIN .*KEY/,\$p" tls.pem); echo "$pem" >tls.pem; systemctl reload haproxy'
   reports 'certificate on '{etcd1,etcd2,etcd3,lb1}' expires in 10 days'
   advised 05-pki
-  haproxy_does 'show ssl cert /etc/haproxy/etcd/check/tls.pem' | grep -F "$(certificate lb1 /etc/haproxy/etcd/check/tls.pem -fingerprint -sha1 | sed 's/.*=//; s/://g')"
+  fingerprint=$(certificate lb1 /etc/haproxy/etcd/check/tls.pem -fingerprint -sha1 | sed 's/.*=//; s/://g')
+  haproxy_does 'show ssl cert /etc/haproxy/etcd/check/tls.pem' | grep -F "${fingerprint:?}"
   unchanged 07-haproxy
   on lb1 cp -p /etc/haproxy/etcd/client-ca.crt /root
   shorten_on lb1 /etc/haproxy/etcd/client-ca.crt client $TEN_DAYS
