@@ -1,6 +1,7 @@
 import { warning } from '../../../lib/errors/problem.ts'
 import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { hostsOf } from '../../../lib/steps/spec.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { lastRestore } from '../../etcd/cluster/marker.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
@@ -42,9 +43,9 @@ export async function revokeRemovedLoadBalancers(run: Run) {
       `The old ${owners} can no longer serve clients, and all clients reconnect once. Revoke the certificates?`,
     )
     await changeLocally(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due))
-    // After a restore drill, they are the load balancers of production.
-    const mayBeDrill =
-      !cluster.loadBalancers.length && (await hostsWhere(reachable(members), lastRestore)).length > 0
+    // A drill restores onto one spare machine (docs/restic.md). The old load balancers are then those of production.
+    const isAlone = hostsOf(cluster).length === 1
+    const mayBeDrill = isAlone && (await hostsWhere(reachable(members), lastRestore)).length > 0
     await report(!mayBeDrill && stillRunning(owners))
   }
   await revoke(

@@ -57,17 +57,19 @@ test('15-monitoring warns only about load balancers whose exporter is off', asyn
 
 const MARKER = '{"format":1,"again":"09-restore.ts","stage":"exchanged","timestamp":"20261121T100000Z"}'
 
-for (const [title, isRestored, keepsOne, advisesStop] of [
-  ['a drill does not advise to stop the load balancers of production', true, false, false],
-  ['without a restore, the last load balancer that leaves must be stopped', false, false, true],
-  ['after a restore, a replaced load balancer must be stopped', true, true, true],
+for (const [title, size, isRestored, keepsOne, advisesStop] of [
+  ['a drill does not advise to stop the load balancers of production', 1, true, false, false],
+  ['without a restore, the last load balancer that leaves must be stopped', 1, false, false, true],
+  ['after a restore, a replaced load balancer must be stopped', 1, true, true, true],
+  ['after a restore of three members, the last load balancer must be stopped', 3, true, false, true],
 ] as const)
   test(title, async () => {
     const { w, inventory } = await clusterWith()
     const demo = inventory()
-    if (isRestored) w.write('etcd2', restoredMarker(demo, demo.members[1]!), MARKER)
+    if (isRestored) w.write('etcd1', restoredMarker(demo, demo.members[0]!), MARKER)
     const lb2 = { ...demo.loadBalancers[0]!, name: 'lb2', address: '10.0.0.22', machine: 'lb2' }
-    await w.run(revokeRemovedLoadBalancers, [], { ...demo, loadBalancers: keepsOne ? [lb2] : [] })
+    const members = demo.members.slice(0, size)
+    await w.run(revokeRemovedLoadBalancers, [], { ...demo, members, loadBalancers: keepsOne ? [lb2] : [] })
     assert.match(w.asked.join(), /The old lb1 .* Revoke the certificates\?/)
     assert.equal(JSON.stringify(w.events).includes('disable --now haproxy'), advisesStop)
   })
