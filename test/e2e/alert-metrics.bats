@@ -17,11 +17,11 @@ request() { # PATH [CURL FLAG…]
     "https://127.0.0.1:2379$1" "${@:2}"
 }
 
-# Prints the metrics in the alerts' expressions, except those that the backup service writes.
+# Prints the metrics in the alerts' expressions, except those of the backup service and of HAProxy.
 alert_metrics() {
   awk '$1 ~ /^[a-z_]+:$/ { inside = $1 == "expr:" } inside && $1 != "#"' "$ROOT/runbooks/templates/alerts.yml" |
     sed -E 's/\{\{[^}]*\}\}//g; s/\{[^}]*\}//g; s/\w+\(/(/g' |
-    grep -oE '\w+_\w+' | grep -vE '^etcd_(backup|certificate)_' | sort -u
+    grep -oE '\w+_\w+' | grep -vE '^(etcd_backup|etcd_certificate|haproxy)_' | sort -u
 }
 
 @test "etcd exports every metric that the alerts expect from it" {
