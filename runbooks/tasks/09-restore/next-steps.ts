@@ -6,7 +6,7 @@ import { missingAuth } from '../../etcd/clients/users.ts'
 import { mustStayOff } from '../../etcd/health/left-out.ts'
 import { mustApplyAccess } from './access.ts'
 import type { RestoreRun } from './options.ts'
-import { patroniUse, restartPatroni } from './patroni.ts'
+import { mayBeDrill, patroniUse, restartPatroni } from './patroni.ts'
 
 /** The last lines of a whole restore. With Patroni, they have only the urgent steps, and fit on 80 × 24. */
 export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni: boolean) {
@@ -21,8 +21,7 @@ export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni
     clientsToRestart(cluster),
   )
   suggest([
-    options.own.has('set-up') &&
-      cluster.backup.elsewhere &&
+    mayBeDrill(run) &&
       'In a drill, ignore all advice, and continue with step 4 of “Run a restore drill” in docs/restic.md. Otherwise:',
     absent.length > 0 && mustStayOff(absent),
     (await mustApplyAccess(cluster)) && [

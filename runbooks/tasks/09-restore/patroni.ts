@@ -61,6 +61,10 @@ const ifUsed = (uses: PatroniUse[], sentence: string) => {
   if (uses.includes('unknown')) return `${sentence}. Ignore this if no Patroni uses the cluster`
 }
 
+/** A drill looks like a real restore from restic onto new machines. */
+export const mayBeDrill = ({ cluster, options }: RestoreRun): boolean =>
+  options.own.has('set-up') && cluster.backup.elsewhere !== undefined
+
 /** Asks for the cluster's name before a restore. A pause of Patroni does not help, because the restore also sets it back. */
 export async function confirmRestore(run: RestoreRun, question: string) {
   const { cluster, report } = run
@@ -71,8 +75,9 @@ export async function confirmRestore(run: RestoreRun, question: string) {
       question: empty.length ? text + stayOff : text,
       kept: 'the snapshot',
     })
-  const mayBeDrill = run.options.own.has('set-up') && cluster.backup.elsewhere !== undefined
-  await report(mayBeDrill && warning('In a drill, follow no advice of this run. It would harm production'))
+  await report(
+    mayBeDrill(run) && warning('In a drill, follow no advice of this run. It would harm production'),
+  )
   await report(bringsBackAccess(cluster))
   const use = await patroniUse(cluster)
   // With --keep, the member that has answered may have other keys than the data that stays.
