@@ -125,7 +125,7 @@ has_corrupt_alarm() { ctl etcd1 alarm list | grep CORRUPT; }
   unchanged all
 }
 
-@test "G10: a defragmentation and a new member are refused without room, and the advice works" {
+@test "G10: a compaction and a new member are refused without room, and the advice works" {
   # More than one log file, of which 28 MB stay in the database.
   setting 'config: { quota-backend-bytes: 100000000 }'
   runbook 04-cluster --yes
@@ -135,7 +135,7 @@ has_corrupt_alarm() { ctl etcd1 alarm list | grep CORRUPT; }
   # shellcheck disable=SC2016 # expands over there
   on etcd2 sh -c 'fallocate -l $(($(df --output=avail -B1 /var | tail -n 1) - 15000000)) /var/filler'
   run -5 runbook 14-maintenance --yes
-  [[ $output =~ 'a defragmentation needs '.*'free more than '([0-9]+)' MB'.*'under backup' ]]
+  [[ $output =~ 'a compaction needs '.*'free more than '([0-9]+)' MB'.*'under backup' ]]
   on etcd2 sh -c "truncate -s -$((BASH_REMATCH[1] + 2))MB /var/filler && sync -f /var"
   runbook 14-maintenance --yes
 
