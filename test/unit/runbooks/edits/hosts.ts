@@ -130,14 +130,19 @@ const listeners = (m: Machine, use: string): string[] =>
     .exec(m.loaded ?? textOf(m, '/etc/default/etcd'))![0]
     .match(/[\d.]+:\d+/g)!
 
+/** Such as `*:2379`. HAProxy's exporter serves no client, and needs no firewall while it rejects other sources itself. */
+const haproxyListeners = (m: Machine): string[] =>
+  textOf(m, '/etc/haproxy/haproxy.cfg')
+    .split(/^(?=frontend|listen)/m)
+    .filter(section => !/connection reject unless.*prometheus-exporter/s.test(section))
+    .flatMap(section => section.match(/\*:\d+/g) ?? [])
+
 /** Each port in use has its rule, if the machine has a firewall. */
 export const assertFirewallFits = (machines: Machines) => {
   for (const [name, m] of machines) {
     const rules = textOf(m, '/etc/etcd-runbooks/firewall.nft') + textOf(m, '/etc/etcd-runbooks/firewall.ufw')
     if (!rules) continue
-    const own = m.runs
-      ? [...listeners(m, 'client'), ...listeners(m, 'peer')]
-      : (textOf(m, '/etc/haproxy/haproxy.cfg').match(/\*:\d+/g) ?? [])
+    const own = m.runs ? [...listeners(m, 'client'), ...listeners(m, 'peer')] : haproxyListeners(m)
     for (const endpoint of own)
       assert.ok(rules.includes(` ${endpoint.split(':')[1]}`), `${name} has no firewall rule for ${endpoint}`)
   }
