@@ -6,6 +6,7 @@ import type { GuardName } from '../../../../runbooks/etcd/launcher/guards.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { formatRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
+import { put } from '../../simulation/machine.ts'
 import { edited, type Secured, withEtcd } from '../promises/fixture.ts'
 
 /** Brings a healthy cluster into the state. Returns the operator's inventory, if that is a part of the state. */
@@ -164,7 +165,7 @@ export const STATES: Record<GuardName, State[]> = {
         for (const name of ALL) {
           removeFiles(w, name, paths.unitFile, paths.etcdDirectory)
           w.answers[`${name} output ls -d ${dataOf(name)}.removed-`] = 'found'
-          w.write(name, paths.backupDirectory(w.demo), '')
+          put(w.on(name), paths.backupDirectory(w.demo), ['0700'], { type: 'directory' })
         }
       },
     ],
