@@ -29,11 +29,15 @@ export const operator = (world: World, site: Site) => {
     if (!commands.length) throw error
     execSync(commands.join(' && '))
   }
+  const stopFormerLoadBalancers = () => {
+    const current = Object.values(site.balancers).map(last => `10.0.0.${last}:22`)
+    for (const [machine, { files }] of world.w.machines)
+      if (!current.includes(machine)) files.delete('active keepalived.service')
+  }
   const run = async (name: string, ...words: string[]): Promise<void> => {
     await once(name, ...words, '--dry-run').catch(renameFiles)
     await once(name, ...words)
-    const [, former] = /former load balancer at (\S+) still runs/.exec(JSON.stringify(world.w.events)) ?? []
-    world.w.machines.get(`${former}:22`)?.files.delete('active keepalived.service')
+    if (JSON.stringify(world.w.events).includes('former load balancer still runs')) stopFormerLoadBalancers()
     for (const line of adviceLines(world.w.next()))
       if ('runbook' in line && FOLLOWED.includes(line.runbook)) {
         assert.notEqual(line.runbook, name, 'the run advises itself')
