@@ -26,12 +26,29 @@ fill() {
 # leave MEGABYTES: the free space of each member
 leave() { each sh -c "rm -f /ballast; fallocate -l \$((\$(df -B 1 --output=avail /var/lib/etcd | tail -n 1) - ${1}000000)) /ballast"; }
 
+has_no_leader() { ctl "$1" endpoint status 2>&1 | grep 'no leader'; }
+
 @test "F9: writes come back on a small disk, after the compaction of an overwritten key" {
   fill 1000000 /same
   leave 130
   run -10 runbook 14-maintenance --dry-run
   runbook 14-maintenance --yes
   ctl etcd2 put /after yes
+}
+
+@test "F9: a member that is cut off from the leader stops the compaction, until it is reconnected" {
+  run -0 runbook status
+  leader=$(awk '$4 == "leader" { print $1 }' <<<"$output")
+  follower=$(awk '$4 == "follower" { name = $1 } END { print name }' <<<"$output")
+  fill 1000000 /same
+  as_root "$follower" ip route add blackhole "$(address "$leader")"
+  eventually 30 has_no_leader "$follower"
+  run runbook 14-maintenance --yes
+  as_root "$follower" ip route del blackhole "$(address "$leader")"
+  [[ $status = 5 && $output == *"$follower runs, but is cut off from the leader"*'port 2380'* ]]
+  eventually 60 ctl "$follower" get /same --keys-only
+  runbook 14-maintenance --yes
+  ctl "$follower" put /after yes
 }
 
 @test "F9: a compaction that would fill the disks is refused, and works with the space that it names" {

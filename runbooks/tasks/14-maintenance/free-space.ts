@@ -2,6 +2,8 @@ import { refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { MOVE_DATA, tooLittleSpace, WAL_FILES } from '../../etcd/cluster/disk-space.ts'
 import { livenessOf } from '../../etcd/cluster/liveness.ts'
+import { hostOf } from '../../etcd/cluster/member-list.ts'
+import { reportsNoLeader } from '../../etcd/cluster/member-status.ts'
 import { fullDatabase } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { isFull, isStalled } from '../../etcd/cluster/writes.ts'
@@ -21,14 +23,20 @@ export function unreadDisks(state: ClusterState) {
   const unread = (state.lists[0]?.members ?? []).filter(
     ({ id }) => !state.members.some(one => one.status?.id === id),
   )
-  return unread.map(
-    async entry =>
-      (await livenessOf(state, entry)) === 'alive' &&
-      refused(`${entry.name} runs, but this run cannot read its free space`, {
-        because: 'a compaction can fill its disk',
-        next: `list ${entry.name} in the inventory at its current address, and repair ssh. Or switch it off. Then run the same command again`,
-      }),
-  )
+  return unread.map(async entry => {
+    if ((await livenessOf(state, entry)) !== 'alive') return
+    const { name } = entry
+    const member = hostOf(state, entry)
+    if (member?.hasProcess && (await reportsNoLeader(member)))
+      return refused(`${name} runs, but is cut off from the leader`, {
+        because: 'it applies a compaction when it reconnects, and that can fill its disk',
+        next: `check the network and firewalls for port ${state.etcd.peerPort} between ${name} and the leader. Then run the same command again`,
+      })
+    return refused(`${name} runs, but this run cannot read its free space`, {
+      because: 'a compaction can fill its disk',
+      next: `list ${name} in the inventory at its current address, and repair ssh. Or switch it off. Then run the same command again`,
+    })
+  })
 }
 
 /** etcd writes the new database next to the old database. A full cluster needs only the next log file. */

@@ -104,8 +104,9 @@ export const repair = (
   { nodes, spec }: Hosts,
   { kind, host, message, next }: Finding,
 ): string | undefined => {
-  const node = nodes.find(({ name }) => name === host)
   const advice = adviceText(next)
+  const cutOff = /^check the network .* between (\S+) and the leader/.exec(advice)?.[1]
+  const node = nodes.find(({ name }) => name === (cutOff ?? host))
   if (advice.includes('ip address add')) {
     const named = nodes.filter(
       ({ former }) => !former?.areBack && former?.addresses.some(old => advice.includes(`${old}/32`)),
@@ -142,10 +143,13 @@ export const repair = (
     node.away = undefined
     return `bring back ${host}`
   }
-  if (kind === 'peer-disconnected' && (node.blocks.size || nodes.some(peer => peer.blocks.has(node)))) {
+  if (
+    (cutOff || kind === 'peer-disconnected') &&
+    (node.blocks.size || nodes.some(peer => peer.blocks.has(node)))
+  ) {
     node.blocks.clear()
     for (const peer of nodes) peer.blocks.delete(node)
-    return `reconnect ${host}`
+    return `reconnect ${node.name}`
   }
   if (kind === 'clock') {
     node.skew = 0

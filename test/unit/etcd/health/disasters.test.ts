@@ -26,6 +26,7 @@ const FORMER_DEAD_ENDS: Disaster['events'][] = [
   [['set back', 2], ['new address', 2]],
   [['new address', 2], ['empty disk', 1, 3]],
   [['full database', 1], ['cut link', 3]],
+  [['full database', 1], ['cut link', 1]],
   [['drill', 1], ['gone', 1, 2], ['empty disk', 3]],
   [['clock behind', 2], ['stopped', 3]],
   [['unmounted disk', 1, 2], ['empty disk', 3]],
