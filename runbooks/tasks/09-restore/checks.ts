@@ -5,6 +5,7 @@ import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
+import { closedDirectory } from '../../etcd/cluster/directories.ts'
 import { dataIsMountPoint } from '../../etcd/cluster/disk-space.ts'
 import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
 import { markerOf, type NewCluster } from '../../etcd/cluster/marker.ts'
@@ -108,6 +109,7 @@ const wouldNotServe = async (member: Member) => {
   const phase = tlsPhaseFor(member)
   const problem = await firstFailure(
     cannotStart(member, phase),
+    closedDirectory(member),
     phase !== 'plain' && [unusablePair(member, 'client'), clockOutsideValidity(member)],
     member.style === 'file' && unreadableFile(member, [configFile]),
     brokenProgram(member),

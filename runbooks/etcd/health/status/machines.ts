@@ -1,5 +1,6 @@
 import { allProblems } from '../../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
+import { closedDirectory } from '../../cluster/directories.ts'
 import { unmountedBackups, unmountedData, unmountedDisks } from '../../cluster/mounts.ts'
 import { type ClusterState, isMember } from '../../cluster/state.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
@@ -10,10 +11,11 @@ import { diskProblems } from '../preflight/disks.ts'
 import { merged } from '../preflight/findings.ts'
 import type { Finding } from './table.ts'
 
-const problemsOn = async (host: Host) =>
-  (await allProblems([clockSkew(host), diskProblems(host)])).flatMap(problem =>
-    problem.level === 'info' ? [] : { host: host.name, problem },
-  )
+const problemsOn = async (host: Host) => {
+  const closed = isMember(host) && host.hasManagedUnit && closedDirectory(host)
+  const problems = await allProblems([clockSkew(host), diskProblems(host), closed])
+  return problems.flatMap(problem => (problem.level === 'info' ? [] : { host: host.name, problem }))
+}
 
 const mountFindings = async (state: ClusterState): Promise<Finding[]> => {
   const hosts = reachable(hostsOf(state))

@@ -1,14 +1,24 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { chmodSync, statSync } from 'node:fs'
+import { chmodSync, mkdtempSync, rmSync, statSync } from 'node:fs'
 import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import datadir from '../../../../runbooks/03-datadir.ts'
 import all from '../../../../runbooks/all.ts'
 import { renderUnit } from '../../../../runbooks/etcd/config/unit.ts'
+import type { HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { needs } from '../../simulation/needs.ts'
+import { sandbox } from '../../simulation/sandbox.ts'
+import { Killed } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
-import { restarted } from '../promises/fixture.ts'
-import { freshCluster } from './fixture.ts'
+import { restorable } from '../09-restore/restorable.ts'
+import { lose, restarted } from '../promises/fixture.ts'
+import { findingsOf, freshCluster } from './fixture.ts'
 
 // The CIS benchmark and Debian's package give the parent of the data mode 700.
 
@@ -30,4 +40,83 @@ test('the update of a unit that lacks the chmod restarts no member', async () =>
   await w.run(all)
   assert.deepEqual(restarted(w), [])
   assert.match(unitOf('etcd2'), /chmod g\+x \/var\/lib\/etcd \/srv\/wal;/)
+})
+
+/** The user etcd cannot enter this directory on etcd3. */
+const closing = (path: string) => (host: HostSpec, query: string) =>
+  host.name === 'etcd3' && query.includes('unreadable_by_etcd') && query.split(' ').includes(path)
+    ? path
+    : undefined
+
+for (const path of ['/var/lib/etcd', '/srv/wal'])
+  test(`status names ${path} before the member that is down, and advises 03-datadir`, async t => {
+    const w = await freshCluster()
+    t.after(() => w.forge(undefined))
+    w.forge((host, query, honest) => closing(path)(host, query) ?? honest)
+    Object.assign(w.on('etcd3').files.get(path)!, { mode: '0700', group: 'root' })
+    w.on('etcd3').runs = false
+    const [first] = await findingsOf(w)
+    assert.match(
+      first!,
+      RegExp(`^fail mount: etcd3: the user etcd cannot enter ${path}:.*03-datadir.ts$`, 's'),
+    )
+    await w.run(datadir)
+    assert.deepEqual(w.log, [`etcd3: make_directory ${path} 0710 root etcd`])
+  })
+
+test('status advises no runbook for a directory that 03-datadir does not manage', async t => {
+  const w = await freshCluster()
+  t.after(() => w.forge(undefined))
+  w.forge((host, query, honest) => closing('/srv')(host, query) ?? honest)
+  const [found] = (await findingsOf(w)).filter(one => one.includes('cannot enter'))
+  assert.match(found!, /ssh 10.0.0.13 "chgrp etcd \/srv && chmod g\+x \/srv"$/)
+})
+
+test('a restore refuses before any change, and works after the repair', async () => {
+  for (const words of [['--from-survivor'], ['--snapshot', snapshotOf(7).path]]) {
+    let isClosed = true
+    const w = restorable(3, undefined, {
+      query: (host, query) => (isClosed ? closing('/var/lib/etcd')(host, query) : undefined),
+    })
+    lose(w, 'etcd1', 'etcd2')
+    const error: Problem = await w.restore(words).catch(error => error)
+    assert.deepEqual([error.exit, w.log], [5, []])
+    assert.match(
+      adviceText([error.message, error.details.next]),
+      /cannot enter \/var\/lib\/etcd.*03-datadir/s,
+    )
+    isClosed = false
+    await w.restore(words)
+  }
+})
+
+test('an unfinished restore advises a command, because it blocks 03-datadir', async () => {
+  let isClosed = false
+  const w = restorable(3, undefined, {
+    query: (host, query) => (isClosed ? closing('/var/lib/etcd')(host, query) : undefined),
+    onEvent: () => {
+      if (!isClosed && w.log.some(line => line.includes('exchange_data'))) w.killAfter(0)
+    },
+  })
+  await assert.rejects(w.restore(['--snapshot', snapshotOf(7).path]), Killed)
+  isClosed = true
+  w.killAfter(Number.POSITIVE_INFINITY)
+  const error: Problem = await w.restore([]).catch(error => error)
+  assert.match(adviceText(error.details.next), /chgrp etcd \/var\/lib\/etcd && chmod g\+x/)
+})
+
+test('the check needs only the right to enter a directory', needs('root'), async t => {
+  const { run, read, at, stub } = sandbox(t)
+  stub('setpriv', 'shift 3; exec /usr/bin/setpriv --reuid=65534 --regid=65534 --clear-groups "$@"')
+  const parent = mkdtempSync('/tmp/closed-parent-')
+  t.after(() => rmSync(parent, { recursive: true }))
+  for (const [mode, printed] of [
+    [0o711, ''],
+    [0o700, `${parent}\n`],
+    [0o744, `${parent}\n`],
+  ] as const) {
+    chmodSync(parent, mode)
+    await run([sh`unreadable_by_etcd ${at('missing')} ${parent}`])
+    assert.equal(read('printed'), printed)
+  }
 })

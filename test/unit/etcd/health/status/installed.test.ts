@@ -104,6 +104,11 @@ const FAULTS: [fault: string, finding: string, hosts: Hosts, inventory?: object]
     onAllMembers({ outputs: { read_through: 'http://10.0.0.21:2379 EOF' } }),
   ],
   [
+    'a directory that etcd cannot enter',
+    'fail mount',
+    { etcd2: { error: '', outputs: { unreadable_by_etcd: '/var/lib/etcd' } } },
+  ],
+  [
     'a second firewall',
     'warn other-firewall',
     { lb1: { outputs: { 'is-active firewalld': 'ufw' } } },
