@@ -1,4 +1,5 @@
 import { allProblems, notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
+import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { KUBERNETES_ETCD_PATHS, otherEtcdProcess } from '../../cluster/other-etcd.ts'
 import type { Member } from '../../cluster/state.ts'
 import { wouldEndUpgrade } from '../../cluster/versions.ts'
@@ -11,6 +12,7 @@ export const existingEtcdProblems = (member: Member): Problems =>
   [
     refusedByLaterRunbooks,
     unmanagedUnit,
+    unheldPackage,
     otherBinaries,
     kubernetesEtcd,
     newerPatchVersion,
@@ -32,6 +34,16 @@ const unmanagedUnit = ({ service, isActive, hasManagedUnit, cluster }: Member) =
   })
 }
 
+/** dpkg prints the selection (h: hold), then the state (n: none, c: removed). A hold does not protect a removed package. */
+const unheldPackage = async (member: Member) => {
+  const state = (await member.output(`dpkg-query -W -f '\${db:Status-Abbrev}' etcd-server`)) ?? ''
+  if (!/^(.c|[^h][^n])/.test(state)) return
+  return warning(`the package etcd-server is ${state[1] === 'c' ? 'still known to apt' : 'not held'}`, {
+    because: 'its update can stop etcd, and its purge deletes /var/lib/etcd',
+    next: state[1] === 'c' ? 'never purge it' : onHost(member, 'apt-mark hold etcd-server'),
+  })
+}
+
 /** The login profile puts install.bin at the end of PATH. */
 const otherBinaries = async (member: Member) => {
   const { bin, from } = member.cluster.install
@@ -45,7 +57,7 @@ const otherBinaries = async (member: Member) => {
   if (!found.length) return
   return (member.hasData ? notice : warning)(`PATH has other etcd binaries: ${found.join(', ')}`, {
     because: `a shell finds them before the managed binaries in ${bin}`,
-    next: 'remove them, unless another program needs them',
+    next: `use the full path, such as ${bin}/etcdctl. Never remove the package etcd-server: that stops etcd`,
   })
 }
 
