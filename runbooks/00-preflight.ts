@@ -23,7 +23,7 @@ import { driftOfSharedServices } from './07-haproxy.ts'
 import { missingCopyProgram } from './etcd/backup/copy.ts'
 import { invalidSchedule } from './etcd/backup/schedule.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
-import { volumesOf } from './etcd/cluster/disk-space.ts'
+import { backupsHang, volumesOf } from './etcd/cluster/disk-space.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, isMember, membersOf } from './etcd/cluster/state.ts'
 import { template } from './etcd/config/template.ts'
@@ -125,6 +125,7 @@ function prefetch({ cluster, hosts, members, loadBalancers }: Run) {
   }
   return Promise.allSettled([
     ...reachable(hosts).flatMap(readFiles),
+    ...reachable(members).map(member => backupsHang(member)),
     readFindings(),
     ...reachable(loadBalancers).map(hasHaproxy),
   ])

@@ -26,7 +26,7 @@ import { giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { ofAnotherCluster } from './etcd/cluster/identity.ts'
 import { type Marker, markerOf, timestampFor, timestampOf, writeJson } from './etcd/cluster/marker.ts'
-import { unmountedBackups } from './etcd/cluster/mounts.ts'
+import { hasBackupDirectory, unmountedBackups } from './etcd/cluster/mounts.ts'
 import { hasQuorum } from './etcd/cluster/quorum.ts'
 import { inspect, inspectMembers, leader, type Member } from './etcd/cluster/state.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
@@ -311,7 +311,7 @@ async function keptOn(member: Host) {
     dataPaths(member).map(path => pathsIn(member, dirname(path), `${basename(path)}.*`)),
   )
   const rows = data.flat().map(path => [member.name, 'data', path])
-  return (await member.file(backups)) ? [...rows, [member.name, 'backups', backups]] : rows
+  return (await hasBackupDirectory(member)) ? [...rows, [member.name, 'backups', backups]] : rows
 }
 
 async function showWhatStays({ cluster, hosts, members, options, table, report }: RemoveRun) {

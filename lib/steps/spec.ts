@@ -6,8 +6,7 @@ import type { Machine } from '../ssh/target.ts'
 // biome-ignore lint/suspicious/noEmptyInterface: the project extends it
 export interface Inventory {}
 type Group = { name: string; members: Machine[]; loadBalancers: Machine[]; inventory: { directory: string } }
-/** `share` is a directory that may be on another machine, and so may hang. */
-export type HostSpec = (Inventory extends { host: infer Own } ? Own : Machine) & { share?: string }
+export type HostSpec = Inventory extends { host: infer Own } ? Own : Machine
 export type ClusterSpec = Inventory extends { cluster: infer Own } ? Own : Group
 
 /** Every host of a cluster, members first, in inventory order. */

@@ -1,6 +1,7 @@
 import { HEX_ID, hasForm, INTEGER, optional, parseJson, SHA256 } from '../../../lib/steps/answers.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
+import { backupsHang } from '../cluster/disk-space.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory } from '../inventory/paths.ts'
 
@@ -86,9 +87,9 @@ set --
 for manifest in *.json; do [ ! -e "\${manifest%.json}.db" ] || set -- "$@" "$manifest"; done
 [ $# = 0 ] || sed '' -- "$@" 2>/dev/null || printf '\\nunread\\n'`
 
-/** The good backups on a member, the newest first. */
+/** The good backups on a member, the newest first. None if the directory hangs: `unlistedOnMember` reports that. */
 export const backupsOn = async (host: Host): Promise<Manifest[]> =>
-  goodBackups(host.cluster, await host.output(listManifests(host.cluster)))
+  (await backupsHang(host)) ? [] : goodBackups(host.cluster, await host.output(listManifests(host.cluster)))
 
 /** The newest good backup on any of these hosts that is reachable. */
 export const newestBackupOf = async (hosts: Host[]): Promise<Manifest | undefined> =>

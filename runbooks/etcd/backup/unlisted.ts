@@ -6,6 +6,7 @@ import { asName } from '../../../lib/steps/answers.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
 import { linesOf, listed } from '../../../lib/util/text.ts'
+import { backupsHang } from '../cluster/disk-space.ts'
 import { UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { backupDirectory } from '../inventory/paths.ts'
 import { localManifest } from './catalog.ts'
@@ -36,7 +37,7 @@ const withoutManifest = (place: string, directory: string, files: string[]) => {
 export const unlistedOnMember = async (host: Host): Promise<Problem | undefined> => {
   const { cluster, name } = host
   if (host.unreachable) return warning(`${name} is unreachable, so its backups are not listed`)
-  if (await host.shareHangs()) return warning(`The backup directory of ${name} hangs, ${LEFT_OUT}`)
+  if (await backupsHang(host)) return warning(`The backup directory of ${name} hangs, ${LEFT_OUT}`)
   const [output, installed] = await Promise.all([
     host.output(listManifests(cluster)),
     installedPath(host, 'DIRECTORY').catch(() => false),
@@ -103,8 +104,9 @@ export const otherDirectories = async (cluster: Cluster) => {
     // `unlistedOnMember` reports a failed read.
     const directory = await installedPath(host, 'DIRECTORY').catch(() => undefined)
     if (!directory?.endsWith(`/${cluster.name}`) || directory === backupDirectory(cluster)) return []
-    const [newest] = goodBackups(cluster, await host.output(listManifests(cluster, directory)))
-    return [{ host, directory, newest }]
+    const hangs = await backupsHang(host, directory)
+    const [newest] = hangs ? [] : goodBackups(cluster, await host.output(listManifests(cluster, directory)))
+    return [{ host, directory, newest, hangs }]
   })
   return found.flat()
 }
@@ -118,11 +120,13 @@ export const oldBackupDirectory = async (cluster: Cluster): Promise<Problem | un
   if (!others[0]) return
   const own = await newestBackupOf(cluster.members)
   const newer = others.find(({ newest }) => newest && (!own || newestFirst(newest, own) < 0))
-  const { host, directory } = newer ?? others[0]
+  const { host, directory, hangs } = newer ?? others.find(one => one.hangs) ?? others[0]
   const installed = posix.dirname(directory)
   const message = `${host.name} saves its backups in ${installed}, but the inventory has backup.directory: ${cluster.backup.directory}`
   return (newer ? refused : warning)(message, {
-    because: newer && `the newer backup ${newer.newest!.file} would be left out`,
+    because: hangs
+      ? `${directory} gives no answer, ${LEFT_OUT}`
+      : newer && `the newer backup ${newer.newest!.file} would be left out`,
     next: [
       UPDATE_INVENTORY,
       `Otherwise set backup.directory to ${installed}. Then run the same command again`,

@@ -36,6 +36,17 @@ export const directoriesOf = (host: Host): Directory[] => {
   ]
 }
 
+/** Whether backups give no answer for 5 s, as on a lost share. Ask before each read: a hang fails all reads of its script. */
+export const backupsHang = async (host: Host, directory = backupDirectory(host.cluster)): Promise<boolean> =>
+  // A process that waits for a mount can ignore SIGKILL, so it must not hold the output open.
+  (await host.output(sh`timeout -s KILL 5 stat -fL ${directory} >/dev/null 2>&1 || printf %s $?`)) === '137'
+
+/** `directoriesOf`, without a backup directory that hangs. `unmountedBackups` reports that directory. */
+export const readableDirectories = async (host: Host): Promise<Directory[]> => {
+  const hangs = host.role === 'member' && (await backupsHang(host))
+  return directoriesOf(host).filter(({ content }) => !hangs || content !== 'backups')
+}
+
 /** etcd itself writes to this directory. */
 export const isData = ({ content }: Directory): boolean => content === 'data' || content === 'WAL'
 
@@ -49,7 +60,8 @@ export const readMounts = async (host: Host, path: '/proc/mounts' | '/etc/fstab'
   })
 
 /** The file system of each directory that df(1) reports. A member's data directory comes first. */
-export const volumesOf = async (host: Host, directories = directoriesOf(host)): Promise<Volume[]> => {
+export const volumesOf = async (host: Host, chosen?: Directory[]): Promise<Volume[]> => {
+  const directories = chosen ?? (await readableDirectories(host))
   const [df, mounts] = await Promise.all([
     host.output(sh`free_space ${directories.map(({ path }) => path)} || read_failed df`),
     readMounts(host, '/proc/mounts'),

@@ -4,7 +4,7 @@ import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host
 import { quote } from '../../../lib/util/quote.ts'
 import { names } from '../../../lib/util/text.ts'
 import * as paths from '../inventory/paths.ts'
-import { type Directory, directoriesOf, isData, readMounts } from './disk-space.ts'
+import { backupsHang, type Directory, directoriesOf, isData, readMounts } from './disk-space.ts'
 import { inspectMember, type Member } from './state.ts'
 
 // Disks that /etc/fstab lists, and that are not mounted. A later mount would hide whatever is written below them.
@@ -89,15 +89,23 @@ const missingBackupMount = (member: Host) => missingMount(member, paths.backupDi
 
 /** The members whose backup directory is neither below a missing mount, nor hangs. */
 export const withBackupDisk = <One extends Host>(members: One[]): Promise<One[]> =>
-  hostsWhere(members, async member => !(await member.shareHangs()) && !(await missingBackupMount(member)))
+  hostsWhere(members, async member => !(await backupsHang(member)) && !(await missingBackupMount(member)))
+
+/** Whether a member has its backup directory. One that hangs counts as existing. */
+export const hasBackupDirectory = async (member: Host): Promise<boolean> =>
+  (await backupsHang(member)) || Boolean(await member.file(paths.backupDirectory(member.cluster)))
 
 /** A warning, or a refusal for a step that must write to these backup directories. */
 export const unmountedBackups = async (members: Host[], level = warning): Promise<Problem | undefined> => {
-  const hanging = await hostsWhere(reachable(members), member => member.shareHangs())
+  const hanging = await hostsWhere(reachable(members), backupsHang)
   if (hanging[0])
     return level(`${paths.backupDirectory(hanging[0].cluster)} gives no answer on ${names(hanging)}`, {
       because: 'its backups cannot be read, and no new backup can be saved there',
-      next: 'repair that mount or its server. If it is lost, set backup.directory to a directory on another disk.',
+      next: [
+        'repair that mount or its server. If it is lost, stop the backups that wait for it. That can take minutes:',
+        hanging.map(member => onHost(member, `systemctl stop 'etcd-backup*'`)),
+        'Then set backup.directory to a directory on another disk.',
+      ],
     })
   const affected = await hostsWhere(reachable(members), missingBackupMount)
   if (!affected.length) return

@@ -7,10 +7,11 @@ import { names } from '../../../lib/util/text.ts'
 import { chooseRival, localBackups, pickLatest, rivalBackups } from '../backup/catalog.ts'
 import { copiesElsewhere } from '../backup/restic/copies.ts'
 import { localTrace } from '../cluster/bootstrap-record.ts'
+import { backupsHang } from '../cluster/disk-space.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { distinctVoters } from '../cluster/identity.ts'
 import { listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
-import { unmountedBackups, unmountedData } from '../cluster/mounts.ts'
+import { hasBackupDirectory, unmountedBackups, unmountedData } from '../cluster/mounts.ts'
 import { hasQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
@@ -22,7 +23,9 @@ import { refusesLogin } from './finding.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
 
-const hasBackups = (host: Host) => host.output(sh`ls -d ${backupDirectory(host.cluster)}/*.db 2>/dev/null`)
+/** `uncheckedBackups` refuses a bootstrap while a backup directory hangs. */
+const hasBackups = async (host: Host) =>
+  !(await backupsHang(host)) && host.output(sh`ls -d ${backupDirectory(host.cluster)}/*.db 2>/dev/null`)
 const hasRenamedData = (host: Host) =>
   host.output(sh`ls -d ${dataDirectory(host.cluster, host)}.before-*/member 2>/dev/null`)
 const hasRemovedData = (host: Host) =>
@@ -192,7 +195,7 @@ const unusableData = async (state: ClusterState, members: Member[], done?: strin
 
 /** The renamed data does not name its cluster. The backup directory does, and 19-remove keeps it. */
 const removedUnderThisName = async (members: Member[]): Promise<boolean> =>
-  (await hostsWhere(members, member => member.file(backupDirectory(member.cluster)))).length > 0
+  (await hostsWhere(members, hasBackupDirectory)).length > 0
 
 /** Empty members have the data of a removed cluster that may have had another name. */
 const dataOfRemovedCluster = async (state: ClusterState, done?: string): Promise<Problem | undefined> => {

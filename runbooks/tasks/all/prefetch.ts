@@ -10,6 +10,8 @@ import { copyServiceResources, lastCopyOf, noCopyService } from '../../etcd/back
 import { removalOfOldMetrics } from '../../etcd/backup/service.ts'
 import { otherDirectories } from '../../etcd/backup/unlisted.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
+import { backupsHang } from '../../etcd/cluster/disk-space.ts'
+import { hasBackupDirectory } from '../../etcd/cluster/mounts.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
 import { needrestartOverride } from '../../etcd/config/needrestart.ts'
@@ -33,7 +35,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
   const { members, loadBalancers } = cluster
   await Promise.allSettled([
     ...hostsOf(cluster).flatMap(host => [readFiles(host), optionalSystemTrust(host), serialsOf(host)]),
-    ...members.flatMap(host => [etcdUser(host), host.shareHangs(), compare(host, revokeSerials([]))]),
+    ...members.flatMap(host => [etcdUser(host), backupsHang(host), compare(host, revokeSerials([]))]),
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host), dropInValues(host)]),
     ...loadBalancers.flatMap(host => [oldWorkers(host), unloadedFiles(host)]),
     ...hostsOf(cluster).map(host => needrestartOverride(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
@@ -44,8 +46,8 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
     unownedCredentials(cluster),
     inspect(cluster).then(state =>
       Promise.all([
-        // These wait for `shareHangs`. Outside this list, they would cost a fast host its own round trip.
-        ...members.flatMap(host => [backupsOn(host), host.file(paths.backupDirectory(cluster))]),
+        // These wait for `backupsHang`. Outside this list, they would cost a fast host its own round trip.
+        ...members.flatMap(host => [backupsOn(host), hasBackupDirectory(host)]),
         findingsOn([...state.members, ...loadBalancers], { dryRun: true }),
         conflictingSettings(state.members),
         leader(state) && refusesWrites(state),

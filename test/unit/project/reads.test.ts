@@ -65,6 +65,7 @@ const changesOf = ([name, ...rest]: string[], callers: string[]): string[] => {
     const words = rest.filter(word => !/^(-|http|\$(?!kind))/.test(word))
     return ETCDCTL_READ.test(words.join(' ')) ? [] : change
   }
+  if (name === 'timeout' && rest[0] === '-s') return changesOf([name, ...rest.slice(2)], callers)
   if (/^(ba)?sh$/.test(name) && rest[0] === '-c') return changesIn(rest[1]!, callers)
   const wrapped = name in WRAPPERS ? changesOf(rest.slice(WRAPPERS[name]), callers) : undefined
   if (functions.has(name)) return [...(wrapped ?? []), ...changesIn(functions.get(name)!, [...callers, name])]
@@ -112,6 +113,7 @@ test('the check finds changes in lists, substitutions, redirections, wrappers an
     [`timeout 1 bash -c 'ls; reboot'`, 'reboot'],
     ['member_status 2381 etcdctl member remove 1', 'etcdctl member remove 1'],
     ['etcdctl_at "$url" --command-timeout=2s del get', 'etcdctl_at $url --command-timeout=2s del get'],
+    ['timeout -s KILL 5 reboot', 'reboot'],
     ['sed -n -i p a', 'sed -n -i p a'],
     ['find a -name b -delete', 'find a -name b -delete'],
     ['systemctl -q restart etcd', 'systemctl -q restart etcd'],

@@ -11,6 +11,7 @@ import {
   isData,
   MOVE_DATA,
   type Mount,
+  readableDirectories,
   readMounts,
   type Volume,
   volumesOf,
@@ -87,7 +88,7 @@ const wrongBootOptions = (volume: Volume, fstab: Mount[]) => {
 const manualMounts = async (member: Member) =>
   linesOf(
     await member.output(
-      sh`manual_mounts ${directoriesOf(member).map(({ path }) => path)} || read_failed manual_mounts`,
+      sh`manual_mounts ${(await readableDirectories(member)).map(({ path }) => path)} || read_failed manual_mounts`,
     ),
   ).map(path =>
     warning(`${asWord(path)} is mounted, but is not in /etc/fstab`, {

@@ -1,4 +1,4 @@
-import { allProblems } from '../../../../lib/errors/problem.ts'
+import { allProblems, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { closedDirectory } from '../../cluster/directories.ts'
 import { unmountedBackups, unmountedData, unmountedDisks } from '../../cluster/mounts.ts'
@@ -26,12 +26,9 @@ const mountFindings = async (state: ClusterState): Promise<Finding[]> => {
   ])
   const warnings = hosts.flatMap(({ name }, at) => {
     const problem = others[at] ?? backups[at]
-    return problem
-      ? {
-          ...warn('mount', `${problem.message}: ${problem.details.because}`, problem.details.next),
-          host: name,
-        }
-      : []
+    if (!problem) return []
+    const next = [problem.details.next, !others[at] && ['Then run:', runbookCommand('08-backup')]]
+    return { ...warn('mount', `${problem.message}: ${problem.details.because}`, next), host: name }
   })
   return data ? [fail('mount', data.message, data.details.next), ...warnings] : warnings
 }

@@ -14,10 +14,12 @@ import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { copiedData, tooFewIds } from '../../cluster/copied-data.ts'
 import { lacksRevision } from '../../cluster/data-comparison.ts'
 import { plantedFiles, unsafeBackupDirectory, unsafeDirectories } from '../../cluster/directories.ts'
+import { backupsHang } from '../../cluster/disk-space.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { formerMembers } from '../../cluster/former-members.ts'
 import { differentHistories } from '../../cluster/histories.ts'
 import { countClusters } from '../../cluster/identity.ts'
+import { unmountedBackups } from '../../cluster/mounts.ts'
 import { unmanagedEtcd } from '../../cluster/other-etcd.ts'
 import { type ClusterState, inspect, leader, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
@@ -107,7 +109,9 @@ const readUpkeep = (host: Member, now: Date) =>
     backup: readBackup(host, now),
     futureBackup: backupsOn(host).then(all => all.find(manifest => ageOf(manifest, now) === undefined)),
     // `readBackup` skips a directory that it cannot enter. This read reports it.
-    backupDirectory: host.file(`${paths.backupDirectory(host.cluster)}/`),
+    backupDirectory: backupsHang(host).then(
+      async hangs => hangs || host.file(`${paths.backupDirectory(host.cluster)}/`),
+    ),
     noRoomForBackup: noRoomForBackup(host),
     backupFailed: readFailure(host, paths.backupService),
     copyFailed: host.cluster.backup.elsewhere && hasCopyFailed(host, now),
@@ -153,6 +157,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     upkeep: onAll(reachable(state.members), host => readUpkeep(host, now)),
     loadBalancers: onAll(reachable(state.loadBalancers), host => readLoadBalancer(host, state, now)),
     backupsAhead: backupsAheadOf(state),
+    unmountedBackups: unmountedBackups(state.members),
     unlistedBackups: unlistedBackupFindings(state),
     machines: machineFindings(state),
     installation: installationFindings(state),

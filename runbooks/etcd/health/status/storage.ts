@@ -201,12 +201,14 @@ export function* clusterSetBack({ state, backupsAhead }: ClusterReading): Findin
 }
 
 /** One recent backup on any member is enough. */
-export function* missingBackup({ state, members, backupPeriod, recovery }: ClusterReading): Findings {
+export function* missingBackup(cluster: ClusterReading): Findings {
+  const { state, members, backupPeriod, recovery, unmountedBackups } = cluster
   // After a loss of data, the advice for the restore names the backups.
   if (!members.length || recovery) return
   const [newest] = members
     .flatMap(({ name, backup }) => (backup ? { name, age: backup.ageSeconds } : []))
     .sort((a, b) => a.age - b.age)
+  if (!newest && unmountedBackups) return
   const next = runbookCommand('08-backup', '--now')
   const scope = members.length < state.members.length ? 'on the reachable members' : 'yet'
   if (!newest) yield warn('no-backup', `There is no good backup ${scope}`, next)

@@ -33,7 +33,6 @@ test('The smallest inventory loads without warnings and with every default', () 
     peerAddress: '10.0.0.12',
     addresses: [],
     ssh: { host: '10.0.0.12' },
-    share: '/var/backups/etcd/demo',
   })
   assert.deepEqual(cluster!.inventory, { file, directory: folder })
   assert.equal(cluster!.etcd.token, 'demo')
@@ -75,7 +74,6 @@ test('A host can be a map, and its addresses are normalized', () => {
     addresses: ['127.0.0.1', 'a.example'],
     hostname: 'node-a',
     ssh: { host: 'fd00::1' },
-    share: '/var/backups/etcd/c',
   })
 })
 

@@ -1,12 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Host } from '../../../../lib/steps/host.ts'
+import type { Script } from '../../../../lib/steps/script.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import backup from '../../../../runbooks/08-backup.ts'
+import restore from '../../../../runbooks/09-restore.ts'
+import reboot from '../../../../runbooks/18-reboot.ts'
 import remove from '../../../../runbooks/19-remove.ts'
 import all from '../../../../runbooks/all.ts'
 import { takeBackup } from '../../../../runbooks/etcd/backup/save.ts'
+import { backupsHang } from '../../../../runbooks/etcd/cluster/disk-space.ts'
+import { sandbox } from '../../simulation/sandbox.ts'
 import type { Hosts } from '../../simulation/simulation.ts'
-import { emptyHosts } from '../promises/fixture.ts'
+import { emptyHosts, type Secured } from '../promises/fixture.ts'
 import { findingsOf, freshCluster, refusal } from './fixture.ts'
 import { clusterWithRaft, operatorOf } from './operator.ts'
 import { ALL, loseData } from './states.ts'
@@ -60,4 +66,66 @@ test('no empty cluster starts while a hanging directory may have the backups of 
   const w = emptyHosts()
   hang(t, w, ['etcd2'])
   assert.match(await refusal(w, cluster), NO_ANSWER)
+})
+
+test('a share that hangs hides no problem of the data disk', async t => {
+  const w = await freshCluster()
+  w.write('etcd2', '/proc/mounts', 'tmpfs / tmpfs rw 0 0')
+  hang(t, w, ['etcd2'])
+  assert.match((await findingsOf(w)).join(), /etcd2: etcd's data is in memory/)
+  assert.match(await refusal(w, reboot, ['--limit', 'etcd2']), /in memory/)
+})
+
+test('a share that hangs hides no disk that would be missing after a reboot', async t => {
+  const w = await freshCluster()
+  w.answers['etcd2 output manual_mounts'] = '/srv/wal'
+  hang(t, w, ['etcd2'])
+  assert.match((await findingsOf(w)).join(), /etcd2: \/srv\/wal is mounted, but/)
+})
+
+test('status does not report missing backups while it cannot read them', async t => {
+  const w = await freshCluster()
+  hang(t, w, ALL)
+  assert.doesNotMatch((await findingsOf(w)).join(), /no good backup/)
+})
+
+/** The inventory has another backup.directory, and the members still have the old backup program. */
+const withNewDirectory = ({ answers, demo }: Secured) => {
+  for (const name of ALL) answers[`${name} output sed -n s/^DIRECTORY=`] = '/var/backups/etcd/demo'
+  return { ...demo, backup: { ...demo.backup, directory: '/srv/backups' } }
+}
+
+test('the advice for a lost share ends with a backup in the new directory', async t => {
+  const w = await freshCluster()
+  hang(t, w, ALL)
+  const advice = (await findingsOf(w)).find(finding => NO_ANSWER.test(finding))
+  assert.match(advice!, /systemctl stop .*etcd-backup.*backup\.directory.*08-backup\.ts$/s)
+
+  await w.run(backup, [], withNewDirectory(w))
+  assert.match(w.log.join('\n'), /make_directory \/srv\/backups\/demo.*systemctl start etcd-backup.service/s)
+})
+
+test('a restore warns that it leaves out an earlier backup directory that hangs', async t => {
+  const w = await freshCluster()
+  hang(t, w, ALL)
+  await w
+    .run(restore, ['--snapshot', 'list'], withNewDirectory(w))
+    .catch(error => assert.equal(error.exit, 1, error))
+  assert.match(JSON.stringify(w.events), /demo gives no answer, so a newer backup may be left out/)
+})
+
+test('only a killed stat counts as a share that hangs', async t => {
+  const { run, stub, read } = sandbox(t)
+  const output = async (script: Script | string) => {
+    await run([script as Script])
+    return read('printed')
+  }
+  for (const [stat, hangs] of [
+    ['echo blocks', false],
+    ['exit 1', false],
+    ['echo blocks; kill -KILL $$', true],
+  ] as const) {
+    stub('stat', stat)
+    assert.equal(await backupsHang({ output } as Host, '/mnt/demo'), hangs, stat)
+  }
 })

@@ -108,6 +108,7 @@ const FAULTS: [fault: string, finding: string, hosts: Hosts, inventory?: object]
     'fail mount',
     { etcd2: { error: '', outputs: { unreadable_by_etcd: '/var/lib/etcd' } } },
   ],
+  ['a backup share that hangs', 'warn mount', { etcd2: { outputs: { 'stat -fL': '137' } } }],
   [
     'a second firewall',
     'warn other-firewall',
