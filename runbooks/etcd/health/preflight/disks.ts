@@ -6,6 +6,7 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { quote } from '../../../../lib/util/quote.ts'
 import { bytes, linesOf } from '../../../../lib/util/text.ts'
+import { dataAndWalPaths, dataParents } from '../../cluster/directories.ts'
 import {
   directoriesOf,
   isData,
@@ -15,6 +16,7 @@ import {
   readMounts,
   type Volume,
   volumesOf,
+  WAL_FILES,
 } from '../../cluster/disk-space.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { dataDirectory } from '../../inventory/paths.ts'
@@ -175,10 +177,12 @@ const lowSpace = (host: Host, volume: Volume) => {
       because: `${mountPoint} needs ${bytes(reserve)}, for twice the database and the next WAL file`,
       next,
     })
+  if (content === 'WAL' && free < WAL_FILES)
+    return warning(message, { because: `${mountPoint} needs ${bytes(WAL_FILES)}, for two WAL files`, next })
 }
 
 const linkedData = (member: Member) =>
-  [{ path: member.cluster.etcd.dataBase }, ...directoriesOf(member).filter(isData)].map(async ({ path }) => {
+  [...dataParents(member), ...dataAndWalPaths(member)].map(async path => {
     const file = await member.file(path)
     if (file?.type !== 'link') return
     const target = resolve(path, '..', file.target ?? '')
@@ -204,23 +208,22 @@ const WRITES = 20
 const SLOW_MS = 10
 
 /** The test would compete with a running etcd, so it skips members with data. */
-const testFsync = async (member: Member) =>
-  member.hasData
-    ? undefined
-    : member.output(sh`test_fsync ${dataDirectory(member.cluster, member)} ${WRITES} || :`)
+const testFsync = async (member: Member, path: string) =>
+  member.hasData ? undefined : member.output(sh`test_fsync ${path} ${WRITES} || :`)
 
 /** The mean time of an fsync in ms. Undefined if the test did not run. It writes, so do not call it in a dry run. */
-export const fsyncMs = async (member: Member): Promise<number | undefined> => {
-  const seconds = (await testFsync(member))?.match(/copied, (\S+) s/)?.[1]
+export const fsyncMs = async (member: Member, path = dataDirectory(member.cluster, member)) => {
+  const seconds = (await testFsync(member, path))?.match(/copied, (\S+) s/)?.[1]
   return seconds ? (Number(seconds) * 1000) / WRITES : undefined
 }
 
-/** The data disk of a new member is slow or not writable. It writes, so do not call it in a dry run. */
-export const fsyncProblem = async (member: Member): Promise<Problem | undefined> => {
-  const [output, ms = 0, [data]] = await Promise.all([testFsync(member), fsyncMs(member), volumesOf(member)])
-  if (!output || data?.options.includes('ro')) return
+/** The disk for a new member's data or log is slow or not writable. It writes, so do not call it in a dry run. */
+export const fsyncProblem = async (member: Member, path: string): Promise<Problem | undefined> => {
+  const [output, volumes] = await Promise.all([testFsync(member, path), volumesOf(member)])
+  const ms = (await fsyncMs(member, path)) ?? 0
+  if (!output || volumes.some(volume => volume.path === path && volume.options.includes('ro'))) return
   if (!output.endsWith('synced'))
-    return refused(`cannot write to the disk of ${member.cluster.etcd.dataBase}`, {
+    return refused(`cannot write to the disk of ${dirname(path)}`, {
       because: linesOf(output)[0]!.replace(/^.*: */, ''),
       next: ['mount another disk there, or look for disk errors:', onHost(member, 'dmesg | tail')],
     })

@@ -2,7 +2,7 @@ import { type Advice, adviceLines, distinct } from '../../../../lib/errors/advic
 import { allProblems, notice, type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../../lib/steps/host.ts'
 import { listed } from '../../../../lib/util/text.ts'
-import { unsafeBackupDirectory } from '../../cluster/directories.ts'
+import { dataAndWalPaths, unsafeBackupDirectory } from '../../cluster/directories.ts'
 import { isMember } from '../../cluster/state.ts'
 import { clockSkew } from './clock.ts'
 import { diskProblems, fsyncProblem } from './disks.ts'
@@ -28,7 +28,8 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
       networkProblems(host),
       diskProblems(host),
       isMember(host) && unsafeBackupDirectory(host),
-      isMember(host) && [!dryRun && fsyncProblem(host), existingEtcdProblems(host), downloadProblem(host)],
+      isMember(host) && !dryRun && dataAndWalPaths(host).map(path => fsyncProblem(host, path)),
+      isMember(host) && [existingEtcdProblems(host), downloadProblem(host)],
     ])
     return problems.map(problem => ({ host: host.name, problem }))
   })

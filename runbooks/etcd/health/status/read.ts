@@ -14,7 +14,7 @@ import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { copiedData, tooFewIds } from '../../cluster/copied-data.ts'
 import { lacksRevision } from '../../cluster/data-comparison.ts'
 import { plantedFiles, unsafeBackupDirectory, unsafeDirectories } from '../../cluster/directories.ts'
-import { backupsHang } from '../../cluster/disk-space.ts'
+import { backupsHang, type Directory, directoriesOf, isData } from '../../cluster/disk-space.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { formerMembers } from '../../cluster/former-members.ts'
 import { differentHistories } from '../../cluster/histories.ts'
@@ -70,10 +70,14 @@ export const readBackup = async (host: Host, now: Date) => {
   }
 }
 
-const readDiskPercent = async (host: Host): Promise<number | undefined> => {
-  const table = await host.output(sh`df -Pk ${paths.dataDirectory(host.cluster, host)}`)
-  const [, percent] = /\b(\d+)%/.exec(table ?? '') ?? []
-  return percent ? Number(percent) : undefined
+/** The fuller one of the file systems with the data and with the log. */
+const readFullestDisk = async (host: Host) => {
+  const read = async (directory: Directory) => {
+    const [, percent] = /\b(\d+)%/.exec((await host.output(sh`df -Pk ${directory.path}`)) ?? '') ?? []
+    return percent ? [{ ...directory, percent: Number(percent) }] : []
+  }
+  const disks = await Promise.all(directoriesOf(host).filter(isData).map(read))
+  return disks.flat().sort((a, b) => b.percent - a.percent)[0]
 }
 
 /** etcd logs each fsync that takes more than a second (wal.warnSyncDuration). */
@@ -105,7 +109,7 @@ const readUpkeep = (host: Member, now: Date) =>
     keptVersion: keptVersion(host),
     unsafePaths: allProblems([plantedFiles(host), unsafeDirectories(host, []), unsafeBackupDirectory(host)]),
     slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
-    diskUsed: readDiskPercent(host),
+    disk: readFullestDisk(host),
     backup: readBackup(host, now),
     futureBackup: backupsOn(host).then(all => all.find(manifest => ageOf(manifest, now) === undefined)),
     // `readBackup` skips a directory that it cannot enter. This read reports it.

@@ -43,7 +43,7 @@ export const memberRow = (host: Member, { members, loadBalancers }: ClusterReadi
     pendingRestart: reading?.needsRestart ?? false,
     bootstrapping: host.isBootstrapping,
     certificates: expiries(reading),
-    diskUsed: reading?.diskUsed,
+    diskUsed: reading?.disk?.percent,
     backends: backendStates(host, loadBalancers),
     backup: reading?.backup,
     backupFailed: reading?.backupFailed,

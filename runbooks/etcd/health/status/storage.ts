@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { type Advice, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
@@ -128,13 +129,13 @@ export function* slowDisk({ host, name, slowFsyncs }: MemberReading): Findings {
   ])
 }
 
-/** A data disk that is 90 % full. It is urgent from 97 %. */
-export function* fullDisk({ host, name, diskUsed = 0 }: MemberReading): Findings {
-  if (diskUsed < 90) return
-  const message = `The file system with etcd's data on ${name} is ${diskUsed} % full`
-  yield (diskUsed < 97 ? warn : fail)('disk', message, [
+/** The disk of the data or of the log is 90 % full. It is urgent from 97 %. */
+export function* fullDisk({ host, name, disk }: MemberReading): Findings {
+  if (!disk || disk.percent < 90) return
+  const message = `The file system with etcd's ${disk.content} on ${name} is ${disk.percent} % full`
+  yield (disk.percent < 97 ? warn : fail)('disk', message, [
     'free space, or enlarge the disk. To find its mount point and size:',
-    onHost(host, `df -h ${host.cluster.etcd.dataBase}`),
+    onHost(host, `df -h ${dirname(disk.path)}`),
     MOVE_DATA,
   ])
 }

@@ -72,7 +72,7 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
       like(one, { status: one.status && { ...one.status, size: 1e9 } }),
     ),
   }),
-  fsyncProblem(like(member, { hasData: false })),
+  fsyncProblem(like(member, { hasData: false }), '/var/lib/etcd/etcd1.etcd'),
   wrongDnsRecords([member.cluster.members[1]!]),
   oldResticOn(member),
   explainEtcdctl(member, 'permission denied'),

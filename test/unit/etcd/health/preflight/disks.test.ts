@@ -162,3 +162,23 @@ test('a finding about the WAL names the directory and the key of the WAL', async
     assert.match(adviceText(found!.problem.details.next), advice)
   }
 })
+
+const withLogDisk = (etcd1: Machine) =>
+  brief({ etcd1 }, cluster({ etcd: { ...cluster().etcd, walBase: '/wal' } }))
+
+test('a log disk needs room for two files of 64 MB', async () => {
+  const withFree = (kilobytes: number) =>
+    withLogDisk({ ...settled, prints: { ...rooms(ROOM, `${kilobytes} 0 0 /`), member_status: status } })
+  assert.deepEqual(await withFree(1000), ['etcd1 warn: 1.0 MB free for the WAL'])
+  assert.deepEqual(await withFree(130_000), [])
+})
+
+test('a new log disk gets the fsync test, and must not be a link', async () => {
+  const slow = { 'test_fsync /wal/': flushes('0.846').test_fsync }
+  assert.deepEqual(await withLogDisk({ prints: slow }), ['etcd1 warn: an fsync takes 42 ms'])
+  const broken = { 'test_fsync /wal/': 'dd: Input/output error' }
+  assert.deepEqual(await withLogDisk({ prints: broken }), ['etcd1 fail: cannot write to the disk of /wal'])
+  assert.deepEqual(await withLogDisk({ files: { '/wal': '/mnt/a' } }), [
+    'etcd1 fail: /wal is a link to /mnt/a',
+  ])
+})

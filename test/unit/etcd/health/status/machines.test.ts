@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { HEADER } from '../../../../../lib/resources/files.ts'
+import { readStatus } from '../../../../../runbooks/etcd/health/status/status.ts'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { manifestAt } from '../../backup/fixture.ts'
 import { patroniAnswer } from '../../clients/patroni-keys.ts'
 import {
   answerer,
+  clusterWith,
   config,
   DOWN,
   demo,
@@ -196,4 +198,22 @@ test('a cluster that was set back comes before the start of a member, which may 
   }
   assert.match(await adviceWith(NO_SSH), /etcd2 may have newer data/)
   assert.doesNotMatch(await adviceWith({}), /newer data/)
+})
+
+test('a full log disk is a finding like a full data disk', async () => {
+  const spec = { ...demo, etcd: { ...demo.etcd, walBase: '/wal' } }
+  const diskAt = async (percent: number) => {
+    const cluster = await clusterWith({}, spec)
+    const { output } = cluster.members[1]!
+    cluster.members[1]!.output = async script =>
+      JSON.stringify(script).includes('df -Pk') && JSON.stringify(script).includes('/wal/')
+        ? `/dev/sdb 100 99 1 ${percent}% /wal`
+        : output(script)
+    const { findings } = await readStatus(cluster, undefined, NOW)
+    const found = findings.find(({ kind }) => kind === 'disk')
+    return found && `${found.level}: ${found.message} → ${adviceText(found.next)}`
+  }
+  assert.equal(await diskAt(89), undefined)
+  assert.match((await diskAt(90))!, /^warn: /)
+  assert.match((await diskAt(99))!, /^fail: .*etcd's WAL on etcd2 is 99 % full.*df -h \/wal\b/s)
 })

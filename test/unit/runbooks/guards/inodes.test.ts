@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import cluster from '../../../../runbooks/04-cluster.ts'
+import reboot from '../../../../runbooks/18-reboot.ts'
+import all from '../../../../runbooks/all.ts'
+import { edited, restarted } from '../promises/fixture.ts'
+import { freshCluster, refusal } from './fixture.ts'
+
+// etcd keeps running without free inodes, but it creates files at each start.
+
+const ROOM = '99999999 100000 90000 /'
+
+/** df reports these free inodes for the data and for the log of etcd2. */
+const withInodes = async (data: number, log = 90_000) => {
+  const w = await freshCluster()
+  const rows = [data, log].map(free => `99999999 100000 ${free} /`)
+  w.answers['etcd2 output free_space'] = ['Avail', ...rows, ROOM, ROOM, ROOM].join('\n')
+  return w
+}
+
+test('no run restarts a serving member whose data disk or log disk has no free inodes', async () => {
+  for (const inodes of [[0], [90_000, 0]] as const) {
+    const w = await withInodes(...(inodes as readonly [number, number?]))
+    await assert.rejects(w.run(all, [], edited(w.demo)), { exit: 5, message: /etcd2: .* 0 free inodes/ })
+    assert.ok(!restarted(w).includes('etcd2'))
+    assert.match(await refusal(w, cluster, ['--restart', '--limit', 'etcd2']), /df -i \//)
+    assert.match(await refusal(w, reboot, ['--limit', 'etcd2']), /inodes/)
+  }
+})
+
+test('a member with few inodes restarts, and a stopped member without inodes is started', async () => {
+  const few = await withInodes(500)
+  await few.run(all, [], edited(few.demo))
+  assert.equal(restarted(few).length, 3)
+
+  const none = await withInodes(0)
+  none.on('etcd2').runs = false
+  await none.run(cluster)
+  assert.ok(none.on('etcd2').runs)
+})
