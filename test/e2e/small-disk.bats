@@ -51,6 +51,42 @@ has_no_leader() { ctl "$1" endpoint status 2>&1 | grep 'no leader'; }
   ctl "$follower" put /after yes
 }
 
+@test "F9: writes come back next to a frozen leader, once its disk has room" {
+  run -0 runbook status
+  leader=$(awk '$4 == "leader" { print $1 }' <<<"$output")
+  follower=$(awk '$4 == "follower" { name = $1 } END { print name }' <<<"$output")
+  fill 1000000 /same
+  leave 20
+  for member in ${MEMBERS/$leader/}; do on "$member" rm /ballast; done
+  on "$leader" systemctl kill -s STOP etcd
+  eventually 30 ctl "$follower" get /same --keys-only
+  run -5 runbook 14-maintenance --yes
+  [[ $output == *"$leader has "*'but a compaction needs'* && $output != *'repair ssh'* ]]
+  on "$leader" rm /ballast
+  runbook 14-maintenance --yes
+  ctl "$follower" put /after yes
+  run -1 runbook status
+  follow 'ssh .*systemctl restart etcd'
+  eventually 60 ctl "$leader" get /after
+  runbook 14-maintenance --yes
+  ctl "$leader" put /after yes
+}
+
+@test "F9: with one member off, the advice keeps a second member running that ssh does not reach" {
+  fill 1000000 /same
+  fault kill etcd3
+  as_root etcd2 systemctl stop ssh.socket ssh.service
+  eventually 30 ctl etcd1 get /same --keys-only
+  run -5 runbook 14-maintenance --yes --without etcd2,etcd3
+  [[ $output == *'repair ssh'*'Keep it running'* && $output != *'switch it off'* ]]
+  as_root etcd2 systemctl start ssh.service
+  runbook 14-maintenance --yes --without etcd2,etcd3
+  ctl etcd1 put /after yes
+  fault start etcd3
+  eventually 60 ctl etcd3 get /after
+  runbook 14-maintenance --yes
+}
+
 @test "F9: a compaction that would fill the disks is refused, and works with the space that it names" {
   # shellcheck disable=SC2016 # expands over there
   fill 100000 '/new/$n' /old

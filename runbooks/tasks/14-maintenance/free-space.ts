@@ -2,19 +2,24 @@ import { refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { MOVE_DATA, tooLittleSpace, WAL_FILES } from '../../etcd/cluster/disk-space.ts'
 import { livenessOf } from '../../etcd/cluster/liveness.ts'
-import { hostOf } from '../../etcd/cluster/member-list.ts'
+import { hasNewPeerAddress, hostOf } from '../../etcd/cluster/member-list.ts'
 import { reportsNoLeader } from '../../etcd/cluster/member-status.ts'
+import { canBeReplaced, readQuorum } from '../../etcd/cluster/quorum.ts'
 import { fullDatabase } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { isFull, isStalled } from '../../etcd/cluster/writes.ts'
+
+/** etcd has no status, but applies the compaction later. A member that keeps crashing does not count. */
+const resumesLater = (member: Member) => (member.isActive || member.isFrozen) && !hasNewPeerAddress(member)
 
 /**
  * Every running member applies a compaction, which copies each page that it changes. So the file can first grow by the part in use.
  * With values of 100 kB it grew by 74 %. The log of a full cluster also grows, because it records the refused writes.
  */
 export async function noSpaceToRecover(member: Member, compacts: boolean) {
-  if (!member.status || (await isStalled(member))) return
-  const [size, work] = compacts ? [member.status.used, 'a compaction'] : [0, 'its log']
+  if (member.status ? await isStalled(member) : !(compacts && resumesLater(member))) return
+  const used = member.status?.used ?? Math.max(...member.cluster.members.map(one => one.status?.used ?? 0))
+  const [size, work] = compacts ? [used, 'a compaction'] : [0, 'its log']
   return tooLittleSpace(member, size, work, WAL_FILES / 2)
 }
 
@@ -32,9 +37,11 @@ export function unreadDisks(state: ClusterState) {
         because: 'it applies a compaction when it reconnects, and that can fill its disk',
         next: `check the network and firewalls for port ${state.etcd.peerPort} between ${name} and the leader. Then run the same command again`,
       })
+    if (member && resumesLater(member)) return
+    const isSpare = canBeReplaced([entry], await readQuorum(state))
     return refused(`${name} runs, but this run cannot read its free space`, {
       because: 'a compaction can fill its disk',
-      next: `list ${name} in the inventory at its current address, and repair ssh. Or switch it off. Then run the same command again`,
+      next: `list ${name} in the inventory at its current address, and repair ssh. ${isSpare ? 'Or switch it off' : 'Keep it running, because the quorum may need it'}. Then run the same command again`,
     })
   })
 }

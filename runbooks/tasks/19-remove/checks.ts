@@ -36,7 +36,7 @@ export const notGone = async (state: ClusterState, name: string): Promise<Proble
   return refused(`etcd ${liveness === 'alive' ? 'still runs' : 'may still run'} on ${name}`, {
     because: 'the cluster could accept writes after the last backup',
     next: [
-      `repair ssh on ${name}, or switch that machine off. If this refusal stays, remove ${name} from the inventory, and run:`,
+      `repair ssh on ${name}. Or switch it off, if the other members keep quorum for the last backup. If this refusal stays, remove ${name} from the inventory, and run:`,
       runbookCommand('11-members'),
     ],
   })

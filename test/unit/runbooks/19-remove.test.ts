@@ -166,6 +166,13 @@ for (const [message, cause, ...words] of REFUSALS)
     assert.deepEqual([w.log, w.asked], [[], []])
   })
 
+test('19 offers to switch a member off only on the condition that quorum holds', async () => {
+  const w = await running()
+  w.switchOff(ETCD3)
+  const { details } = await w.run(remove, ['--without', 'etcd3']).catch(error => error)
+  assert.match(JSON.stringify(details.next), /switch it off, if the other members keep quorum/)
+})
+
 test('19 refuses a member in --without while a peer has a link to it, although its port is silent', async () => {
   const w = await running()
   w.switchOff(ETCD3)
