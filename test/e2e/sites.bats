@@ -44,3 +44,15 @@ value() { ctl "$1" get "$2" --print-value-only; }
   [ "$(value etcd1 /before) $(value etcd2 /after) $(value etcd1 /stale)" = 'yes yes ' ]
   run -0 runbook status
 }
+
+@test '--keep is refused while the large site still votes, and works once that site is cut off' {
+  local keep=(09-restore --from-survivor --keep etcd3 --without 'etcd1,etcd2' --confirm-cluster "$LAB")
+  for member in etcd1 etcd2; do as_root "$member" systemctl stop ssh.socket ssh.service; done
+  run -5 runbook "${keep[@]}"
+  [[ $output == *'etcd3 can still reach a quorum'* ]]
+  ctl etcd3 put /last yes
+  fault partition etcd1
+  fault partition etcd2
+  runbook "${keep[@]}"
+  [ "$(value etcd3 /last)" = yes ]
+}

@@ -1,7 +1,9 @@
 import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
-import { except, type Host, onAll } from '../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import { hasWritesOf } from '../../etcd/cluster/data-comparison.ts'
+import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
+import { hasLeader } from '../../etcd/cluster/liveness.ts'
 import { hasQuorum } from '../../etcd/cluster/quorum.ts'
 import { inspect, inspectMembers, losesKeysAtStop, runsWithoutData } from '../../etcd/cluster/state.ts'
 import { restoreFrom, saveAndRestore, survivorsOf } from '../../etcd/health/data.ts'
@@ -44,6 +46,26 @@ export async function cannotKeep(run: RestoreRun) {
   if (results.flat().every(result => result === 'all') && (await hasQuorum(state)))
     return refused(`All members already have the data of ${name}, and the cluster has quorum`, {
       next: ['this restore is not needed. If clients still fail, find the cause:', runbookCommand('status')],
+    })
+}
+
+/** Members in --without still vote. Ask before `stopOtherMembers`, which can make the kept members need those votes. */
+export async function leftOutVoters(run: RestoreRun) {
+  const state = await inspect(run.cluster)
+  const absent = run.options.own.list('without')
+  if (!absent.length || !(await hasQuorum(state))) return
+  const led = await hostsWhere(state.members, hasLeader)
+  // A majority in --without is a second cluster, whichever member sees it.
+  const witnesses = led.filter(one => isKept(run, one) || 2 * absent.length > state.members.length)
+  const dependent = await hostsWhere(witnesses, async member => {
+    const list = (await queryEndpoint(member)).members ?? state.lists[0]?.members
+    const voters = list?.filter(({ isLearner }) => !isLearner) ?? state.members
+    return 2 * voters.filter(({ id }) => id && led.some(one => one.id === id)).length <= voters.length
+  })
+  if (dependent.length)
+    return refused(`${names(dependent)} can still reach a quorum with members in --without`, {
+      because: 'those members could serve clients as a second cluster after the restore',
+      next: 'repair ssh on those members, and run status. Or end the quorum: switch them off, or cut all their connections to members and clients. Then run the same command again',
     })
 }
 

@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import restore from '../../../../runbooks/09-restore.ts'
+import { ACCIDENTS } from '../../../reliability/disasters/simulated/accidents.ts'
+import { simulateHosts } from '../../../reliability/disasters/simulated/hosts.ts'
+
+// --keep etcd1, while ssh does not reach some members. A row has the faults of each member, joined by +.
+
+const keepFirst = async (faults: string[], learners = 0) => {
+  const hosts = await simulateHosts(faults.length)
+  const { nodes } = hosts
+  for (const node of nodes.slice(1, 1 + learners)) hosts.entryOf(node)!.isLearner = true
+  for (const [at, node] of nodes.entries())
+    for (const fault of faults[at]!.split('+').filter(Boolean))
+      ACCIDENTS[fault as keyof typeof ACCIDENTS](node, hosts)
+  const without = nodes.flatMap(({ name, away }) => (away ? name : [])).join()
+  for (const { away, machine } of nodes) if (away) hosts.simulation.switchOff(machine)
+  const run = (): Promise<Problem | undefined> => {
+    hosts.settle()
+    const words = ['--from-survivor', '--keep', 'etcd1', '--without', without]
+    return hosts.simulation.run(restore, words).then(
+      () => undefined,
+      error => error,
+    )
+  }
+  return { ...hosts, run }
+}
+const shown = (faults: string[]) => faults.map(fault => fault || 'serves').join(', ')
+const REFUSAL = /can still reach a quorum with members in --without/
+
+for (const faults of [
+  ['', 'no ssh', 'no ssh'],
+  ['', 'no ssh', 'off'],
+  ['', 'stopped', 'no ssh'],
+  ['', '', 'no ssh', 'no ssh'],
+  ['hung disk', 'no ssh', 'no ssh'],
+  ['', '', 'no ssh', 'no ssh', 'no ssh'],
+  ['stopped', '', 'no ssh', 'no ssh', 'no ssh'],
+])
+  test(`--keep is refused: ${shown(faults)}`, async () => {
+    const { run, simulation } = await keepFirst(faults)
+    const problem = await run()
+    assert.match(String(problem?.message), REFUSAL)
+    assert.deepEqual([problem!.exit, simulation.log], [5, []])
+  })
+
+for (const faults of [
+  ['', 'off', 'off'],
+  ['isolated', 'no ssh', 'no ssh'],
+  ['', 'no ssh+isolated', 'off'],
+  ['', '', 'no ssh'],
+  ['stopped', '', 'no ssh'],
+  ['', '', '', 'no ssh', 'no ssh'],
+])
+  test(`--keep restores: ${shown(faults)}`, async () => {
+    const { run, nodes, commits } = await keepFirst(faults)
+    assert.ifError(await run())
+    assert.ok(commits(nodes[0]!))
+  })
+
+test('a learner does not replace the vote of a member in --without', async () => {
+  const { run } = await keepFirst(['', '', 'no ssh'], 1)
+  assert.match(String((await run())?.message), REFUSAL)
+})
+
+test('--keep is refused if the members in --without return while the question is open', async () => {
+  const { run, nodes, simulation, settle } = await keepFirst(['isolated', 'no ssh', 'no ssh'])
+  simulation.onAsked(() => {
+    nodes[0]!.blocks.clear()
+    settle()
+  })
+  assert.match(String((await run())?.message), REFUSAL)
+  assert.deepEqual(simulation.log, [])
+})
+
+test('--keep accepts a member that is a cluster of its own', async () => {
+  const { run } = await keepFirst(['isolated', 'no ssh', 'no ssh'])
+  assert.ifError(await run())
+  assert.doesNotMatch(String((await run())?.message), REFUSAL)
+})
