@@ -161,7 +161,7 @@ function* cutLinks(
   )
   if (!peers.length || replaced.includes(name)) return
   yield fail('peer-disconnected', `${name} is not connected to ${listed(peers)}`, [
-    `check the network and firewalls for port ${state.etcd.peerPort}, proxy variables and peer certificates. Then run:`,
+    `check the network and firewalls for port ${state.etcd.peerPort}, DNS lookups, proxy variables and peer certificates. Then run:`,
     STATUS,
   ])
 }

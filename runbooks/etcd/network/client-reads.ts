@@ -1,11 +1,11 @@
-import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
 import { clientUrl } from '../cluster/member-list.ts'
 import { type ClusterState, serving } from '../cluster/state.ts'
 import { url } from '../inventory/formats.ts'
 import { hasHaproxy } from './haproxy.ts'
-import { configuredVirtualIp } from './virtual-ip.ts'
+import { configuredVirtualIp, holdsVirtualIp } from './virtual-ip.ts'
 
 // Reads a key as a client does. A member acts as that client, because it has a certificate.
 
@@ -28,9 +28,10 @@ export const readAsClient = async (state: ClusterState): Promise<Endpoint[]> => 
   const offering = await hostsWhere(setUp, host => host.unreachable || configuredVirtualIp(host))
   const endpoints: Endpoint[] = [...setUp, ...(virtualAddress && offering.length ? [virtualAddress] : [])]
   const urls = endpoints.map(({ address }) => url('http', address, haproxy.port))
-  // A member on the machine of a load balancer would bypass its firewall.
-  const apart = serving(state).filter(one => loadBalancers.every(({ machine }) => machine !== one.machine))
-  const clients = apart.length ? apart : serving(state)
+  // A member on the machine of a load balancer would bypass its firewall. At least avoid the holder of the virtual IP.
+  const apart = (hosts: Host[]) => serving(state).filter(one => hosts.every(lb => lb.machine !== one.machine))
+  const holders = await hostsWhere(reachable(offering), holdsVirtualIp)
+  const clients = [loadBalancers, holders].map(apart).find(found => found.length) ?? serving(state)
   if (!clients[0] || !urls.length || !(await readErrors(clients[0], urls)).some(Boolean)) return endpoints
 
   const answers = await onAll(clients, client => readErrors(client, [...urls, clientUrl(client)]))

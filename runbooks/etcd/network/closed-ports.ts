@@ -44,7 +44,9 @@ export const closedPorts = async (from: Host, hosts: Host[]): Promise<ClosedPort
       const is = (answer: string) => answers.includes(`${address}/${port} ${answer}`)
       if (is('filtered') || (is('refused') && (await isRejected(from, to, address, port)))) ports.push(port)
     }
-    return ports.length ? [{ from, to, ports, next: await howToOpen(to, ports) }] : []
+    const name = socketsOf(to).find(([address, port]) => ports.includes(port) && !isIP(address))?.[0]
+    const dns = name && ['Also check that the DNS lookup is fast:', onHost(from, `getent ahosts ${name}`)]
+    return ports.length ? [{ from, to, ports, next: [await howToOpen(to, ports), dns] }] : []
   })
   return found.flat()
 }

@@ -28,7 +28,7 @@ const common = {
   isRunning: async (host: Host) => (await testableMembers(host)).length > 0,
   withoutRestart: {
     onFailure: [
-      'correct the certificate or its CA, then run the same command again. For other causes, such as a wrong clock:',
+      'correct the certificate or its CA, then run the same command again. For other causes, such as a wrong clock or a slow DNS lookup:',
       runbookCommand('status'),
     ],
   },

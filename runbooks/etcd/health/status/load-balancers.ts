@@ -140,10 +140,11 @@ export function* unansweredReads(cluster: ClusterReading, known: Finding[]): Fin
     const explains = (one: Finding) => (one.host ? one.host === (name ?? host?.name) : !name)
     if (!error || urgent.some(explains)) continue
     const message = `Clients get no answer at ${name ?? 'the virtual IP'}, ${bracket(address)}:${port}: ${error}`
+    const neighbor = cluster.members.find(one => one.host.machine !== host?.machine) ?? cluster.members[0]!
     const causes = host && [
       !name && [
         `check that this is the MAC address of ${host.name}:`,
-        onHost(cluster.members[0]!.host, `ip neigh show to ${address}`),
+        onHost(neighbor.host, `ip neigh show to ${address}`),
       ],
       `Every firewall must allow the members and all clients on port ${port}. Read the rules and the log:`,
       onHost(host, 'nft list ruleset'),

@@ -10,7 +10,17 @@ import { issue } from '../../../../../runbooks/etcd/pki/issue.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { answering } from '../../network/fixture.ts'
 import { authority, NOW as ISSUED, spec as leaf } from '../../pki/fixtures.ts'
-import { clusterWith, DOWN, demo, type Hosts, lb1, NO_SSH, onAllMembers, statusWith } from './fixture.ts'
+import {
+  clusterWith,
+  DOWN,
+  demo,
+  type Hosts,
+  lb1,
+  NO_SSH,
+  type Overrides,
+  onAllMembers,
+  statusWith,
+} from './fixture.ts'
 
 // status from the side of a client: does a read get through, and has HAProxy loaded what it should have?
 
@@ -109,6 +119,50 @@ test('if every member shares its machine with a load balancer, the members still
   const state = await inspect(await clusterWith(onAllMembers(failsAt(21))))
   const loadBalancers = state.members.map(({ machine }) => ({ ...state.loadBalancers[0]!, machine }))
   assert.equal((await readAsClient({ ...state, loadBalancers }))[0]!.error, 'i/o timeout')
+})
+
+/** Each member shares its machine with a load balancer, and etcd1 holds the virtual IP. */
+const onSharedMachines = async (hosts: Hosts) => {
+  const loadBalancers = demo.members.map(({ machine, address }, at) => ({
+    ...lb1,
+    name: `lb${at + 1}`,
+    machine,
+    address,
+  }))
+  const withRole = (name: string, role: Overrides) => {
+    const own = hosts[name] as Overrides | undefined
+    return { ...role, ...own, outputs: { ...role.outputs, ...own?.outputs } }
+  }
+  const [first, second, third] = [
+    withRole('etcd1', HOLDER),
+    withRole('etcd2', STANDBY),
+    withRole('etcd3', STANDBY),
+  ]
+  const all = { etcd1: first, lb1: first, etcd2: second, lb2: second, etcd3: third, lb3: third }
+  const { found } = await judged(all, { ...virtual, loadBalancers })
+  return found.find(({ kind }) => kind === 'no-answer')
+}
+
+test('on shared machines, a member that does not hold the virtual IP reads from it', async () => {
+  const finding = await onSharedMachines({ etcd2: failsAt(20), etcd3: failsAt(20) })
+  assert.match(String(finding?.message), /no answer at the virtual IP/)
+  assert.match(adviceText(finding!.next), /ssh 10.0.0.12 .*ip neigh/)
+  assert.equal(await onSharedMachines({ etcd2: failsAt(20) }), undefined)
+})
+
+test('the holder of the virtual IP reads from it if no other member serves', async () => {
+  assert.ok(await onSharedMachines({ etcd1: failsAt(20), etcd2: DOWN, etcd3: DOWN }))
+})
+
+test('the advice for a closed port names the lookup, but only of a DNS name', async () => {
+  const adviceFor = async (address: string) => {
+    const members = demo.members.with(2, { ...demo.members[2]!, address })
+    const hosts = { etcd1: { outputs: { probe_ports: `${address}/2379 filtered` } } }
+    const { found } = await judged(hosts, { ...demo, members })
+    return adviceText(found.find(({ kind }) => kind === 'port-closed')!.next)
+  }
+  assert.match(await adviceFor('three.test'), /DNS lookup.*\nssh 10.0.0.11 .*getent ahosts three.test/)
+  assert.doesNotMatch(await adviceFor('10.0.0.13'), /DNS/)
 })
 
 test('the read uses the port of the clients, whatever the file of a load balancer has', async () => {
