@@ -6,7 +6,7 @@ import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { differentMembers, listsEveryMember } from '../../../../runbooks/etcd/health/other-members.ts'
 import { bootstrapMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../simulation/advice.ts'
-import { clusterWith, DOWN, demo, type Hosts, NO_SSH, statusWith } from '../health/status/fixture.ts'
+import { clusterWith, DOWN, demo, entry, type Hosts, NO_SSH, statusWith } from '../health/status/fixture.ts'
 
 const SILENT = { outputs: { probe_ports: '10.0.0.13/2380 filtered' } }
 const OPEN = { outputs: { probe_ports: '10.0.0.13/2380 open' } }
@@ -23,6 +23,13 @@ for (const [title, hosts, expected] of CASES)
     const state = await inspect(await clusterWith(hosts))
     assert.equal(await livenessOf(state, state.lists[0]!.members[2]!), expected)
   })
+
+test('a learner is not a vote, so a commit proves a voter that has no link', async () => {
+  const list = [entry(1), { ...entry(2), isLearner: true }, entry(3)]
+  const etcd2 = { links: [1], status: { isLearner: true } }
+  const state = await inspect(await clusterWith({ etcd1: { list, links: [2] }, etcd2, etcd3: NO_SSH }))
+  assert.equal(await livenessOf(state, state.lists[0]!.members[2]!), 'unknown')
+})
 
 /** The inventory gives etcd2 and etcd3 new machines. The old machines drop new connections. */
 const replaced = {
