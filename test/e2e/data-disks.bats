@@ -58,7 +58,7 @@ all_crashed() { ! pids | grep -Fx "$1"; }
   on etcd2 sh -c 'mkdir /mnt/wal/small && cd /mnt/wal/small && ! seq 2000 | xargs touch 2>/dev/null'
   before=$(pids)
   run -5 runbook 04-cluster --restart --limit etcd2 --yes
-  [[ $output == *'0 free inodes'* && $(pids) = "$before" ]]
+  [[ $output == *'0 inodes free for the WAL'* && $(pids) = "$before" ]]
   on etcd2 sh -c 'cd /mnt/wal/small && seq 100 | xargs rm'
   runbook 04-cluster --restart --limit etcd2 --yes
   on etcd2 rm -r /mnt/wal/small

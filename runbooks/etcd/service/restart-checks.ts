@@ -7,12 +7,9 @@ import {
   refused,
   runbookCommand,
 } from '../../../lib/errors/problem.ts'
-import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
-import { quote } from '../../../lib/util/quote.ts'
 import { names } from '../../../lib/util/text.ts'
-import { directoriesOf, isData, volumesOf } from '../cluster/disk-space.ts'
 import { differentHistories, notCompared } from '../cluster/histories.ts'
 import { hasLeader } from '../cluster/liveness.ts'
 import { UPDATE_INVENTORY, unlistedMembers } from '../cluster/member-list.ts'
@@ -35,7 +32,6 @@ export const cannotRestart = (member: Member, allowDowntime = false): Promise<Pr
     (member.status ?? member.isActive) && corruptAlarm(member.cluster, `Not restarting ${member.name}`),
     missingBinary(member),
     wouldNotStart(member),
-    (member.status ?? member.isActive) && noFreeInodes(member),
     mustBeReplaced(member),
   )
 
@@ -159,19 +155,6 @@ const missingBinary = (member: Member) => {
   return notRestarting(member, `etcd ${etcd.version} is not installed on it`, {
     kind: NOT_SET_UP,
     next: runbookCommand('01-install'),
-  })
-}
-
-/** A start creates a few files, and so does the copy for a rollback if it is on the same disk. */
-const INODES_FOR_A_RESTART = 100
-
-const noFreeInodes = async (member: Member) => {
-  const volumes = await volumesOf(member, directoriesOf(member).filter(isData))
-  const full = volumes.find(({ inodes = Infinity }) => inodes < INODES_FOR_A_RESTART)
-  if (!full) return
-  return notRestarting(member, `the disk of its ${full.content} has ${full.inodes} free inodes`, {
-    because: `etcd creates files at its start. A restart needs ${INODES_FOR_A_RESTART} free inodes`,
-    next: ['remove small files of other programs there:', onHost(member, `df -i ${quote(full.mountPoint)}`)],
   })
 }
 

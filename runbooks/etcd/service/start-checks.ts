@@ -12,7 +12,7 @@ import { type Host, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Member } from '../cluster/state.ts'
-import { readOnlyData } from '../health/preflight/disks.ts'
+import { unwritableData } from '../health/preflight/disks.ts'
 import { systemdCannotStart } from '../health/preflight/services.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { clientCaFile, pair, peerCaFile, revokedFile } from '../inventory/paths.ts'
@@ -39,7 +39,7 @@ export const cannotStart = (
 ): Promise<Problem | undefined> =>
   firstFailure(
     systemdCannotStart(member),
-    readOnlyData(member),
+    unwritableData(member),
     phase !== 'plain' && [
       unusableCertificate(member),
       unusableRevocationList(member),

@@ -22,7 +22,8 @@ import { isMember, type Member } from '../../cluster/state.ts'
 import { dataDirectory } from '../../inventory/paths.ts'
 
 const MB = 1_000_000
-const MIN_INODES = 1000
+/** Free inodes. A restart creates only a few files, including the copies for its rollback. */
+const MIN_INODES = { preflight: 1000, restart: 100 }
 const IN_MEMORY = ['tmpfs', 'ramfs']
 export const REMOTE = ['nfs', 'nfs4', 'cifs', 'smb3', '9p', 'ceph', 'fuse.sshfs', 'fuse.glusterfs']
 
@@ -56,11 +57,19 @@ const volumeProblems = async (host: Host) => {
   })
 }
 
-/** The disk of a member's data or write-ahead log is read-only. */
-export const readOnlyData = async (member: Host): Promise<Problems[]> =>
-  (await volumesOf(member, directoriesOf(member).filter(isData))).map(volume =>
+/** The disk of a member's data or log is read-only. Or it has no free inodes, and the member is running. */
+export const unwritableData = async (member: Member): Promise<Problems[]> =>
+  (await volumesOf(member, directoriesOf(member).filter(isData))).map(volume => [
     wrongMountOptions(member, volume),
-  )
+    member.isActive && fewInodes(member, volume, MIN_INODES.restart),
+  ])
+
+const fewInodes = (host: Host, { inodes, content, mountPoint }: Volume, needed: number, level = refused) =>
+  (inodes ?? needed) < needed &&
+  level(`${inodes} inodes free for the ${content}`, {
+    because: `etcd and the runbooks create files on ${mountPoint}, so it needs ${needed} free inodes`,
+    next: ['remove small files of other programs there:', onHost(host, `df -i ${quote(mountPoint)}`)],
+  })
 
 const wrongMountOptions = (host: Host, { content, mountPoint, options }: Volume) => {
   const remount = (option: string) => onHost(host, `mount -o remount,${option} ${quote(mountPoint)}`)
@@ -149,7 +158,7 @@ const unsafeForData = (host: Host, volume: Volume) => {
 }
 
 const lowSpace = (host: Host, volume: Volume) => {
-  const { path, content, mountPoint, free, inodes } = volume
+  const { path, content, mountPoint, free } = volume
   const member = isMember(host) ? host : undefined
   const exists = content === 'binaries' ? member?.isInstalled : member?.hasData
   const message = `${bytes(free)} free for the ${content}`
@@ -165,11 +174,8 @@ const lowSpace = (host: Host, volume: Volume) => {
       because: `each change writes to ${mountPoint}`,
       next: ['free some space:', df],
     })
-  if (inodes !== undefined && inodes < MIN_INODES)
-    return (exists ? warning : refused)(`${inodes} inodes free for the ${content}`, {
-      because: `${mountPoint} can hold only a few more files`,
-      next: ['remove small files there:', onHost(host, `df -i ${quote(mountPoint)}`)],
-    })
+  const inodes = fewInodes(host, volume, MIN_INODES.preflight, exists ? warning : refused)
+  if (inodes) return inodes
   // A restore or a backup copies the whole database twice. 08-backup checks the room for the retention.
   const reserve = 2 * (member?.status?.size ?? 0) + 64 * MB
   if (['data', 'backups'].includes(content) && free < reserve)

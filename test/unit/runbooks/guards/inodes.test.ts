@@ -21,7 +21,10 @@ const withInodes = async (data: number, log = 90_000) => {
 test('no run restarts a serving member whose data disk or log disk has no free inodes', async () => {
   for (const inodes of [[0], [90_000, 0]] as const) {
     const w = await withInodes(...(inodes as readonly [number, number?]))
-    await assert.rejects(w.run(all, [], edited(w.demo)), { exit: 5, message: /etcd2: .* 0 free inodes/ })
+    await assert.rejects(w.run(all, [], edited(w.demo)), {
+      exit: 5,
+      message: /Not restarting etcd2: 0 inodes free/,
+    })
     assert.ok(!restarted(w).includes('etcd2'))
     assert.match(await refusal(w, cluster, ['--restart', '--limit', 'etcd2']), /df -i \//)
     assert.match(await refusal(w, reboot, ['--limit', 'etcd2']), /inodes/)
