@@ -1,4 +1,5 @@
 import { failed, firstFailure, refused, runbookCommand, stopIf, warning } from '../lib/errors/problem.ts'
+import { onHost } from '../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh, withCleanup } from '../lib/steps/script.ts'
@@ -327,6 +328,7 @@ async function cannotDisarm(hosts: Host[], absent: Host[]) {
 
 async function stillFull(members: Host[], absent: Host[]) {
   const full = fullDatabase({ members: await inspectMembers(members) })
+  const frozen = (await inspectMembers(absent)).filter(member => member.isFrozen)
   if (full)
     return failed('The database is still full', {
       because: `it takes ${bytes(full.size)}, which is more than 90 % of its quota of ${bytes(full.quota)}`,
@@ -337,6 +339,7 @@ async function stillFull(members: Host[], absent: Host[]) {
         `Delete keys, then run the same command again. Or first ${raiseQuota(full.size)}, and apply it:`,
         runbookCommand('04-cluster'),
         absent[0] && `That restarts members, so first repair or replace ${names(absent)}.`,
+        frozen.map(one => [`etcd hangs on ${one.name}. Restart it:`, onHost(one, 'systemctl restart etcd')]),
       ],
     })
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import { ACCIDENTS } from '../../../reliability/disasters/simulated/accidents.ts'
 import { siteOf } from '../../../reliability/disasters/simulated/disaster.ts'
@@ -75,6 +76,15 @@ test('without a compaction, the full disk of a frozen member does not keep the a
   w.machines.get('etcd3')!.free = 0
   await w.run(maintenance)
   assert.equal(w.database.alarm, false)
+})
+
+test('a database that stays full next to a frozen member gets the restart of that etcd as advice', async () => {
+  const w = await full(FROZEN)
+  // A compaction frees nothing.
+  w.forge((_, query, honest) => (/^change .*(compact|defrag)/s.test(query) ? { code: 0 } : honest))
+  const { message, details }: Problem = await w.run(maintenance).catch(error => error)
+  assert.equal(message, 'The database is still full')
+  assert.match(adviceText(details.next), /etcd hangs on etcd3.*\nssh \S+ systemctl restart etcd$/)
 })
 
 test('a frozen etcd at another address does not show the disk of the member', async () => {
