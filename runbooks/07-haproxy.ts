@@ -6,7 +6,8 @@
 //      Then run `systemctl daemon-reload`, `systemctl enable haproxy` and `systemctl restart haproxy`.
 //   2. Only with several load balancers: let keepalived keep a virtual IP on a healthy one.
 //      In the inventory, that is `virtualAddress: 10.0.0.20`.
-//   3. On a member, read through the load balancer: `etcdctls --endpoints https://10.0.0.21:2379 member list`.
+//   3. On a member, in /etc/etcd/ssl, ask etcd through the load balancer:
+//      `curl --cacert client-ca.crt --cert client/tls.crt --key client/tls.key https://10.0.0.21:2379/health`
 //
 // The result:
 //   /etc/haproxy/haproxy.cfg                                    from templates/haproxy.cfg (0644 root:root)

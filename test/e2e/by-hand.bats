@@ -7,6 +7,12 @@ load cluster/lab.bash
 load cluster/checks.bash
 load cluster/cluster.bash
 
+OWN_SETTINGS='max-request-bytes: 4194304
+snapshot-count: 5000
+auto-compaction-mode: periodic
+auto-compaction-retention: 72h
+# discovery-password: hunter2'
+
 setup_file() {
   lab_up e2e-by-hand
   VERSION=$(awk '$1 == "version:" { print $2 }' "$INVENTORY")
@@ -40,6 +46,10 @@ copy() {
 
 put() { on "$2" install -D -o "${4-root}" -m "${5-644}" /dev/stdin "$3" <"$MADE/$1"; } # FILE HOST PATH [OWNER MODE]
 through_lb1() { etcdctls etcd1 --endpoints "https://$(address lb1):2379" "$@"; }
+# $output names each setting that the inventory lacks, and no value.
+names_own_settings() {
+  [[ $output == *max-request-bytes*snapshot-count*auto-compaction-retention* && $output != *4194304* && $output != *hunter2* ]]
+}
 cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
 
 @test "H8: the commands and files of the headers give a cluster with TLS and a load balancer" {
@@ -60,7 +70,7 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
       put "$member-$name.crt" "$member" "/etc/etcd/ssl/$directory/tls.crt"
       put "$member-$name.key" "$member" "/etc/etcd/ssl/$directory/tls.key" "$owner" 600
     done
-    { header 04-cluster 'The core' && header 06-tls 'The core'; } | adapted "$member" |
+    { header 04-cluster 'The core' && header 06-tls 'The core' && echo "$OWN_SETTINGS"; } | adapted "$member" |
       on "$member" install -m 640 -g etcd /dev/stdin /etc/etcd/etcd.yaml
     copy 06-tls /opt/etcd/bin/etcdctls "$member" 755
     on "$member" sh -ec "$(quoted 04-cluster touch | adapted "$member"); $(quoted 04-cluster 'systemctl start')"
@@ -75,6 +85,12 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
   copy 07-haproxy /etc/haproxy/haproxy.cfg lb1
   on lb1 sh -ec "$(quoted 07-haproxy 'haproxy -c'); $(quoted 07-haproxy 'systemctl restart')"
   eventually 30 through_lb1 put /hello world
+  ask_lb1() { on etcd1 sh -ec "cd /etc/etcd/ssl; $(quoted 07-haproxy 'curl' | adapted lb1)"; }
+  ask_lb1 | grep '"health":"true"'
+  on lb1 systemctl stop haproxy
+  run ! ask_lb1
+  on lb1 systemctl start haproxy
+  eventually 30 ask_lb1
 }
 
 @test "H8: the refusals lead to the steps for a takeover" {
@@ -98,7 +114,9 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
   [[ $output == *'add --adopt'* ]]
   run -10 runbook all --adopt --dry-run
   [[ $output != *[Rr]efus* ]]
-  runbook all --adopt --yes
+  names_own_settings
+  run -0 runbook all --adopt --yes
+  names_own_settings
   unchanged all
   run -0 runbook status
   [[ $output == *Healthy* ]]

@@ -183,3 +183,23 @@ for (const tool of ['nftables', 'ufw'])
     assert.equal(await blocked('10.0.0.0/8'), undefined)
     assert.equal(await blocked('10.0.0.0/16'), '10.0.0.0/8 on port 2379')
   })
+
+test('--adopt names each setting of an unmanaged etcd.yaml that goes or changes, without its value', async () => {
+  const w = await secured()
+  const many = Array.from({ length: 30 }, (_, at) => `own-${at}`)
+  const own = ['max-request-bytes', 'discovery-password', ...many].map(key => `${key}: 4194304\n`).join('')
+  const text = w
+    .on('etcd2')
+    .files.get(configFile)!
+    .text!.replace(/^#.*\n/gm, '')
+  w.write('etcd2', configFile, own + text.replace('retention: 1h', 'retention: 72h'), '0640')
+  const command = /put_file \/etc\/etcd\/etcd.yaml/
+  const named = RegExp(
+    `^etcd2: this run removes or changes max-request-bytes, discovery-password, ${many.join(', ')} and auto-compaction-retention in the unmanaged file /etc/etcd/etcd.yaml$`,
+    'm',
+  )
+  await assertAsks(w, words => w.run(settings, ['--adopt', ...words]), named, command)
+  w.write('etcd2', configFile, own + text, '0640')
+  await w.run(settings, ['--adopt', '--dry-run', '--verbose']).catch(() => {})
+  assert.doesNotMatch(JSON.stringify(w.events), /4194304/)
+})
