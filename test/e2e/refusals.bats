@@ -47,7 +47,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   inventory '    etcd:' '      versoin: 3.5.33'
   uncontacted 'hosts.yaml:6:7: etcd has the unknown key `versoin`; did you mean `version`?' 04-cluster
   inventory '      etcd1: 10.0.0.12'
-  uncontacted 'hosts.yaml:5:7: `etcd1` is a duplicate key (first in line 4). Remove one of them' 04-cluster
+  uncontacted 'hosts.yaml:5:7: `etcd1` is a duplicate key (first in line 4). Merge or rename them' 04-cluster
   inventory '    loadBalancers: *members'
   uncontacted 'hosts.yaml:5:20: aliases are not allowed in an inventory. Repeat the value' 04-cluster
   inventory '    etcd:' '      config: { snapshot-cuont: 5 }'

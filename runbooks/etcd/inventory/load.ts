@@ -97,7 +97,7 @@ const indexNodes = (source: InventorySource, node: unknown, path: Path = []): vo
     if (!isScalar(key) || key.value === null) reject(key, 'a key must be one word. Write `name: value`')
     else if (first) {
       const [line] = position(text, first.key[0])
-      reject(key, `${quoted(key.value)} is a duplicate key (first in line ${line}). Remove one of them`)
+      reject(key, `${quoted(key.value)} is a duplicate key (first in line ${line}). Merge or rename them`)
     } else record(own, key, value)
   }
 }
