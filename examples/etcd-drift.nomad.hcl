@@ -19,7 +19,12 @@ job "etcd-drift" {
       config {
         image   = "registry.example.com/etcd-runbooks"
         command = "sh"
-        args    = ["-c", "zx runbooks/all.ts --dry-run --hosts /srv/etcd/hosts.yaml --cluster \"$((NOMAD_ALLOC_INDEX + 1))/20\""]
+        args = ["-c", <<-END
+          shard="$((NOMAD_ALLOC_INDEX + 1))/20"
+          zx runbooks/all.ts --dry-run --hosts /srv/etcd/hosts.yaml --cluster "$shard"; drift=$?
+          zx runbooks/status.ts --hosts /srv/etcd/hosts.yaml --cluster "$shard" && exit "$drift"
+        END
+        ]
         volumes = ["/srv/etcd:/srv/etcd", "/srv/etcd/ssh:/home/node/.ssh:ro"]
       }
       resources {

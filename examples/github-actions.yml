@@ -30,3 +30,8 @@ jobs:
         run: |
           cd /etcd-runbooks
           zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml
+      - name: Report urgent problems
+        if: ${{ !cancelled() }}
+        run: |
+          cd /etcd-runbooks
+          zx runbooks/status.ts --cluster all --hosts /srv/etcd/hosts.yaml

@@ -3,7 +3,7 @@
 workflow:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
-stages: [renew, defragment, drift]
+stages: [renew, defragment, drift, status]
 default:
   image: registry.example.com/etcd-runbooks
   tags: [etcd]
@@ -27,3 +27,8 @@ drift:
   when: always
   script:
     - zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml
+status:
+  stage: status
+  when: always
+  script:
+    - zx runbooks/status.ts --cluster all --hosts /srv/etcd/hosts.yaml

@@ -22,7 +22,10 @@ spec:
               image: registry.example.com/etcd-runbooks
               command: [sh, -c]
               args:
-                - zx runbooks/all.ts --dry-run --hosts /srv/etcd/hosts.yaml --cluster "$((JOB_COMPLETION_INDEX + 1))/20"
+                - |
+                  shard="$((JOB_COMPLETION_INDEX + 1))/20"
+                  zx runbooks/all.ts --dry-run --hosts /srv/etcd/hosts.yaml --cluster "$shard"; drift=$?
+                  zx runbooks/status.ts --hosts /srv/etcd/hosts.yaml --cluster "$shard" && exit "$drift"
               resources:
                 requests: { cpu: 500m, memory: 512Mi }
               volumeMounts:

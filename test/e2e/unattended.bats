@@ -12,9 +12,14 @@ OPERATOR=lb2
 setup_file() {
   lab_up e2e-unattended --members 4 --lbs 2
   SPARE=$(address etcd4)
-  export SPARE
-  alter "/ $OPERATOR: /d; / etcd4: /d; /^    etcd:\$/a\\      config: { quota-backend-bytes: 40000000 }"
-  on $OPERATOR install /dev/stdin /usr/local/bin/node <"$(command -v node)"
+  VIRTUAL=$(address lb1 | sed 's/[0-9]*$/100/')
+  export SPARE VIRTUAL
+  alter "/ $OPERATOR: /d; / etcd4: /d; /^    etcd:\$/a\\      config: { quota-backend-bytes: 40000000 }
+    /^    loadBalancers:\$/i\\    virtualAddress: $VIRTUAL"
+  # As with nvm, only root's shell finds Node.js.
+  on $OPERATOR install -D /dev/stdin /root/.nvm/bin/node <"$(command -v node)"
+  # shellcheck disable=SC2016 # expands over there
+  on $OPERATOR sed -i '1i PATH=/root/.nvm/bin:$PATH' /root/.bashrc
   on $OPERATOR node --version || skip 'this Node.js needs libraries that a lab host lacks'
 
   for book in 01-install 02-unit 03-datadir; do runbook $book; done
@@ -33,9 +38,11 @@ setup_file() {
     ln -s /opt/etcd-runbooks /etcd-runbooks
     echo DefaultTimerAccuracySec=1s >>/etc/systemd/system.conf
     ln -s git /usr/bin/git-upload-pack"
-  # The lab has no package of git, and no mail server.
+  # The lab has no package of git.
   on $OPERATOR install /dev/stdin /usr/bin/git <"$(command -v git)"
-  printf '#!/bin/sh\n{ echo "$*"; cat; } >>/root/mail\n' | on $OPERATOR install /dev/stdin /usr/bin/mail
+  # exim4 has only an init script, and the lab has masked the generator for those.
+  on $OPERATOR rm /etc/systemd/system-generators/systemd-sysv-generator
+  on $OPERATOR sh -c 'apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y bsd-mailx exim4 >/dev/null'
   copy "$ROOT/test/lab" /srv/etcd "keys/$LAB"
   on $OPERATOR tee hosts.yaml <"$INVENTORY"
 }
@@ -45,7 +52,8 @@ teardown_file() { lab_down; }
 # operate NAME [FLAG…]: runs a runbook as step 7 says
 operate() { on $OPERATOR sh -ec "cd /srv/etcd; zx runbooks/$1.ts ${*:2}"; }
 
-mailed() { on $OPERATOR grep -F -e "$1" /root/mail; }
+# Without an alias, Debian's exim4 delivers root's mail to this mailbox.
+mailed() { on $OPERATOR grep -F -e "$1" /var/mail/mail; }
 
 jobs_pass() {
   set_time 02:17:00
@@ -140,13 +148,26 @@ is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance 
 
 @test "F14: the commands of both pipelines report drift, and pass after the repair" {
   set_time 02:17:00
-  [ "$(pipeline gitlab-ci.yml)" = '0 0 10 ' ]
+  [ "$(pipeline gitlab-ci.yml)" = '0 0 10 0 ' ]
   runbook all
-  [ "$(pipeline github-actions.yml)" = '0 0 0 0 ' ]
+  [ "$(pipeline github-actions.yml)" = '0 0 0 0 0 ' ]
+}
+
+@test "F14: a closed port at the virtual IP fails the nightly check, and the mail has the cause" {
+  jobs_pass
+  on lb1 sh -ec "apt-get -qq install -y nftables >/dev/null
+    nft 'add table ip fault; add chain ip fault input { type filter hook input priority 0; }
+      add rule ip fault input iifname != lo ip daddr $VIRTUAL tcp dport 2379 drop'"
+  unchanged all --dry-run
+  run ! on $OPERATOR systemctl start etcd-drift
+  [ "$(pipeline gitlab-ci.yml)" = '0 0 0 1 ' ]
+  on lb1 nft delete table ip fault
+  eventually 20 mailed "Clients get no answer at the virtual IP, $VIRTUAL:2379"
 }
 
 @test "G7: a run does not reboot its own machine" {
-  sed '/ etcd4: /d' "$BATS_FILE_TMPDIR/inventory" | on $OPERATOR tee /srv/etcd/with-operator.yaml
+  sed "/^      lb1: /a\\      $(grep -o "$OPERATOR: .*" "$BATS_FILE_TMPDIR/inventory")" "$INVENTORY" |
+    on $OPERATOR tee /srv/etcd/with-operator.yaml
   run -5 operate 18-reboot --hosts with-operator.yaml --yes --limit $OPERATOR
   [[ $output == *"Not rebooting $OPERATOR: this command runs on it"* ]]
 }

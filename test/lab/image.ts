@@ -22,9 +22,11 @@ const INCLUDED = [
 
 /** The packages that hosts can install, with their dependencies. */
 const OFFERED = [
+  'bsd-mailx',
   'etcd-client',
   'etcd-discovery',
   'etcd-server',
+  'exim4',
   'haproxy',
   'keepalived',
   'knot',

@@ -123,7 +123,41 @@ test('The example pipelines and the CronJob are valid YAML, and every mount has 
     container.volumeMounts.map(({ name }: { name: string }) => name),
     template.spec.volumes.map(({ name }: { name: string }) => name),
   )
-  assert.match(container.args[0], new RegExp(`/${completions}"$`))
+  assert.match(container.args[0], new RegExp(`/${completions}"$`, 'm'))
+})
+
+/** The shell commands of each job that checks for drift, without their scheduler. */
+const DRIFT_JOBS: Record<string, (text: string) => string> = {
+  'etcd-drift.service': text =>
+    /^ExecStart=(.*)/m.exec(text.replaceAll('\\\n', ' '))![1]!.replaceAll('$$', '$'),
+  'kubernetes-cronjob.yaml': text => parse(text).spec.jobTemplate.spec.template.spec.containers[0].args[0],
+  'etcd-drift.nomad.hcl': text => /<<-END\n(.*)END/s.exec(text)![1]!,
+}
+
+for (const [name, scriptIn] of Object.entries(DRIFT_JOBS))
+  test(`${name} always runs the dry run and status, and each can fail it`, t => {
+    const folder = folderOf(t)
+    mkdirSync(`${folder}/bin`)
+    const zx = '#!/bin/sh\necho "$*"\ncase $1 in *status.ts) exit $STATUS ;; esac\nexit $DRIFT'
+    writeFileSync(`${folder}/bin/zx`, zx, { mode: 0o755 })
+    for (const [drift, status, expected] of [
+      [0, 0, 0],
+      [10, 0, 10],
+      [0, 1, 1],
+      [5, 3, 3],
+    ]) {
+      const variables = [`PATH=${folder}/bin:${process.env.PATH}`, `DRIFT=${drift}`, `STATUS=${status}`]
+      const { code, output } = run('env', '-C', folder, ...variables, 'sh', '-c', scriptIn(example(name)))
+      assert.equal(code, expected, output)
+      assert.match(output, /^runbooks\/all.ts --dry-run (.*)\nrunbooks\/status.ts (--quiet )?\1\n$/)
+    }
+  })
+
+test('The pipelines also run status after a step has failed', () => {
+  const { status } = parse(example('gitlab-ci.yml'))
+  assert.deepEqual([status.when, /status\.ts --cluster all/.test(status.script)], ['always', true])
+  const last = parse(example('github-actions.yml')).jobs.nightly.steps.at(-1)
+  assert.match(`${last.if} ${last.run}`, /!cancelled\(\).*status\.ts --cluster all/s)
 })
 
 test('The pipelines mount the CAs and the credentials of restic', () => {
