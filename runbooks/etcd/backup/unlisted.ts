@@ -123,10 +123,9 @@ export const oldBackupDirectory = async (cluster: Cluster): Promise<Problem | un
   const { host, directory, hangs } = newer ?? others.find(one => one.hangs) ?? others[0]
   const installed = posix.dirname(directory)
   const message = `${host.name} saves its backups in ${installed}, but the inventory has backup.directory: ${cluster.backup.directory}`
+  if (hangs) return warning(`${message}. The old directory gives no answer, ${LEFT_OUT}`)
   return (newer ? refused : warning)(message, {
-    because: hangs
-      ? `${directory} gives no answer, ${LEFT_OUT}`
-      : newer && `the newer backup ${newer.newest!.file} would be left out`,
+    because: newer && `the newer backup ${newer.newest!.file} would be left out`,
     next: [
       UPDATE_INVENTORY,
       `Otherwise set backup.directory to ${installed}. Then run the same command again`,

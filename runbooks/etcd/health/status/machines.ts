@@ -12,7 +12,7 @@ import { merged } from '../preflight/findings.ts'
 import type { Finding } from './table.ts'
 
 const problemsOn = async (host: Host) => {
-  const closed = isMember(host) && host.hasManagedUnit && closedDirectory(host)
+  const closed = isMember(host) && host.hasManagedUnit && closedDirectory(host, runbookCommand('03-datadir'))
   const problems = await allProblems([clockSkew(host), diskProblems(host), closed])
   return problems.flatMap(problem => (problem.level === 'info' ? [] : { host: host.name, problem }))
 }
@@ -39,7 +39,7 @@ const toolFindings = async (host: Host): Promise<Finding[]> =>
     host: host.name,
   }))
 
-/** What preflight knows about clocks, disks and tools. A disk problem is urgent only on a member that is down. */
+/** What preflight knows about clocks, disks and tools. Most disk problems are urgent only on a member that is down. */
 export const machineFindings = async (state: ClusterState): Promise<Finding[]> => {
   const hosts = reachable(hostsOf(state))
   const down = hosts.filter(host => isMember(host) && !host.status).map(({ name }) => name)
@@ -52,7 +52,8 @@ export const machineFindings = async (state: ClusterState): Promise<Finding[]> =
     const { kind } = equal[0]!.problem
     if (kind === 'local-clock') return warn(kind, sentence, next)
     const isUrgent = equal.some(
-      ({ host, problem }) => problem.level === 'fail' && (kind === 'clock' || down.includes(host)),
+      ({ host, problem }) =>
+        problem.level === 'fail' && (kind === 'clock' || kind === 'closed' || down.includes(host)),
     )
     const finding = (isUrgent ? fail : warn)(kind === 'clock' ? kind : 'mount', sentence, next)
     return equal[1] ? finding : { ...finding, host: equal[0]!.host }

@@ -14,7 +14,6 @@ import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { needs } from '../../simulation/needs.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
-import { Killed } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { lose, restarted } from '../promises/fixture.ts'
@@ -58,7 +57,10 @@ for (const path of ['/var/lib/etcd', '/srv/wal'])
     const [first] = await findingsOf(w)
     assert.match(
       first!,
-      RegExp(`^fail mount: etcd3: the user etcd cannot enter ${path}:.*03-datadir.ts$`, 's'),
+      RegExp(
+        `^fail mount: etcd3: the user etcd cannot enter ${path}\\n.*03-datadir.ts\\nIf it refuses.*chgrp`,
+        's',
+      ),
     )
     await w.run(datadir)
     assert.deepEqual(w.log, [`etcd3: make_directory ${path} 0710 root etcd`])
@@ -69,7 +71,9 @@ test('status advises no runbook for a directory that 03-datadir does not manage'
   t.after(() => w.forge(undefined))
   w.forge((host, query, honest) => closing('/srv')(host, query) ?? honest)
   const [found] = (await findingsOf(w)).filter(one => one.includes('cannot enter'))
-  assert.match(found!, /ssh 10.0.0.13 "chgrp etcd \/srv && chmod g\+x \/srv"$/)
+  assert.match(found!, /ssh 10.0.0.13 "chmod g=x \/srv && chgrp etcd \/srv"$/)
+  assert.match(found!, /^fail /, 'the member still serves, but crashes within seconds')
+  assert.doesNotMatch(found!, /03-datadir/)
 })
 
 test('a restore refuses before any change, and works after the repair', async () => {
@@ -81,28 +85,15 @@ test('a restore refuses before any change, and works after the repair', async ()
     lose(w, 'etcd1', 'etcd2')
     const error: Problem = await w.restore(words).catch(error => error)
     assert.deepEqual([error.exit, w.log], [5, []])
+    assert.match(error.message, /cannot enter \/var\/lib\/etcd/)
+    // 03-datadir refuses states that a restore repairs, such as a split cluster or an unfinished restore.
     assert.match(
-      adviceText([error.message, error.details.next]),
-      /cannot enter \/var\/lib\/etcd.*03-datadir/s,
+      adviceText(error.details.next),
+      /^[^\n]*\nssh \S+ "chmod g=x (\S+) && chgrp etcd \1"\nThen run the restore/,
     )
     isClosed = false
     await w.restore(words)
   }
-})
-
-test('an unfinished restore advises a command, because it blocks 03-datadir', async () => {
-  let isClosed = false
-  const w = restorable(3, undefined, {
-    query: (host, query) => (isClosed ? closing('/var/lib/etcd')(host, query) : undefined),
-    onEvent: () => {
-      if (!isClosed && w.log.some(line => line.includes('exchange_data'))) w.killAfter(0)
-    },
-  })
-  await assert.rejects(w.restore(['--snapshot', snapshotOf(7).path]), Killed)
-  isClosed = true
-  w.killAfter(Number.POSITIVE_INFINITY)
-  const error: Problem = await w.restore([]).catch(error => error)
-  assert.match(adviceText(error.details.next), /chgrp etcd \/var\/lib\/etcd && chmod g\+x/)
 })
 
 test('the check needs only the right to enter a directory', needs('root'), async t => {

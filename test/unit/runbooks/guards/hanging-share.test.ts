@@ -111,7 +111,11 @@ test('a restore warns that it leaves out an earlier backup directory that hangs'
   await w
     .run(restore, ['--snapshot', 'list'], withNewDirectory(w))
     .catch(error => assert.equal(error.exit, 1, error))
-  assert.match(JSON.stringify(w.events), /demo gives no answer, so a newer backup may be left out/)
+  assert.match(
+    JSON.stringify(w.events),
+    /The old directory gives no answer, so a newer backup may be left out/,
+  )
+  assert.doesNotMatch((await findingsOf(w, withNewDirectory(w))).join(), /set backup.directory to/)
 })
 
 test('only a killed stat counts as a share that hangs', async t => {
