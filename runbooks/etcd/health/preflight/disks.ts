@@ -16,7 +16,6 @@ import {
   readMounts,
   type Volume,
   volumesOf,
-  WAL_FILES,
 } from '../../cluster/disk-space.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { dataDirectory } from '../../inventory/paths.ts'
@@ -177,14 +176,12 @@ const lowSpace = (host: Host, volume: Volume) => {
   const inodes = fewInodes(host, volume, MIN_INODES.preflight, exists ? warning : refused)
   if (inodes) return inodes
   // A restore or a backup copies the whole database twice. 08-backup checks the room for the retention.
-  const reserve = 2 * (member?.status?.size ?? 0) + 64 * MB
-  if (['data', 'backups'].includes(content) && free < reserve)
+  const reserve = (content === 'WAL' ? 0 : 2 * (member?.status?.size ?? 0)) + 64 * MB
+  if (['data', 'WAL', 'backups'].includes(content) && free < reserve)
     return warning(message, {
-      because: `${mountPoint} needs ${bytes(reserve)}, for twice the database and the next WAL file`,
+      because: `${mountPoint} needs ${bytes(reserve)}, for ${content === 'WAL' ? '' : 'twice the database and '}the next WAL file`,
       next,
     })
-  if (content === 'WAL' && free < WAL_FILES)
-    return warning(message, { because: `${mountPoint} needs ${bytes(WAL_FILES)}, for two WAL files`, next })
 }
 
 const linkedData = (member: Member) =>

@@ -27,9 +27,8 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
       sudoLogProblem(host),
       networkProblems(host),
       diskProblems(host),
-      isMember(host) && unsafeBackupDirectory(host),
       isMember(host) && !dryRun && dataAndWalPaths(host).map(path => fsyncProblem(host, path)),
-      isMember(host) && [existingEtcdProblems(host), downloadProblem(host)],
+      isMember(host) && [unsafeBackupDirectory(host), existingEtcdProblems(host), downloadProblem(host)],
     ])
     return problems.map(problem => ({ host: host.name, problem }))
   })

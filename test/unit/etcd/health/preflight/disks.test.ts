@@ -166,11 +166,11 @@ test('a finding about the WAL names the directory and the key of the WAL', async
 const withLogDisk = (etcd1: Machine) =>
   brief({ etcd1 }, cluster({ etcd: { ...cluster().etcd, walBase: '/wal' } }))
 
-test('a log disk needs room for two files of 64 MB', async () => {
+test('a log disk needs room for the next file of 64 MB', async () => {
   const withFree = (kilobytes: number) =>
     withLogDisk({ ...settled, prints: { ...rooms(ROOM, `${kilobytes} 0 0 /`), member_status: status } })
-  assert.deepEqual(await withFree(1000), ['etcd1 warn: 1.0 MB free for the WAL'])
-  assert.deepEqual(await withFree(130_000), [])
+  assert.deepEqual(await withFree(61_000), ['etcd1 warn: 62 MB free for the WAL'])
+  assert.deepEqual(await withFree(63_000), [])
 })
 
 test('a new log disk gets the fsync test, and must not be a link', async () => {
