@@ -23,7 +23,7 @@ import { runningCluster } from '../../etcd/pki/running-cluster.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import type { simulate } from '../../simulation/simulation.ts'
 import { clusterWith } from '../edits/fixture.ts'
-import { secured } from './fixture.ts'
+import { type Secured, secured } from './fixture.ts'
 
 type World = ReturnType<typeof simulate>
 
@@ -187,7 +187,7 @@ for (const tool of ['nftables', 'ufw'])
 test('--adopt names each setting of an unmanaged etcd.yaml that goes or changes, without its value', async () => {
   const w = await secured()
   const many = Array.from({ length: 30 }, (_, at) => `own-${at}`)
-  const own = ['max-request-bytes', 'discovery-password', ...many].map(key => `${key}: 4194304\n`).join('')
+  const own = ['max-request-bytes', 'auth-token', ...many].map(key => `${key}: 4194304\n`).join('')
   const text = w
     .on('etcd2')
     .files.get(configFile)!
@@ -195,11 +195,42 @@ test('--adopt names each setting of an unmanaged etcd.yaml that goes or changes,
   w.write('etcd2', configFile, own + text.replace('retention: 1h', 'retention: 72h'), '0640')
   const command = /put_file \/etc\/etcd\/etcd.yaml/
   const named = RegExp(
-    `^etcd2: this run removes or changes max-request-bytes, discovery-password, ${many.join(', ')} and auto-compaction-retention in the unmanaged file /etc/etcd/etcd.yaml$`,
+    `^etcd2: this run removes or changes max-request-bytes, auth-token, ${many.join(', ')} and auto-compaction-retention in /etc/etcd/etcd.yaml$`,
     'm',
   )
   await assertAsks(w, words => w.run(settings, ['--adopt', ...words]), named, command)
   w.write('etcd2', configFile, own + text, '0640')
   await w.run(settings, ['--adopt', '--dry-run', '--verbose']).catch(() => {})
   assert.doesNotMatch(JSON.stringify(w.events), /4194304/)
+})
+
+const byHand = (w: Secured, name: string, edit: (text: string) => string) =>
+  w.write(
+    name,
+    configFile,
+    edit(
+      w
+        .on(name)
+        .files.get(configFile)!
+        .text!.replace(/^#.*\n/gm, ''),
+    ),
+    '0640',
+  )
+
+test('the settings of a stopped member hide none of the running members', async () => {
+  const w = await secured()
+  byHand(w, 'etcd1', text => `max-request-bytes: 4194304\n${text}`)
+  byHand(w, 'etcd2', text => `snapshot-count: 5\n${text.replace('state: new', 'state: existing')}`)
+  w.on('etcd2').runs = false
+  w.events.length = 0
+  await w.run(settings, ['--adopt'])
+  assert.match(warnings(w), /etcd2: .* changes snapshot-count in .*etcd1: .* changes max-request-bytes in/s)
+})
+
+test('without --adopt, the refusal names a lost address before the other settings', async () => {
+  const w = await secured()
+  byHand(w, 'etcd1', text => text.replace(/^advertise-client-urls: .*/m, '$&,https://db.example.com:2379'))
+  await assert.rejects(w.run(settings), ({ details }: Problem) =>
+    /serve at db.example/.test(details.because!),
+  )
 })
