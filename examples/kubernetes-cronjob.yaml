@@ -3,7 +3,7 @@ kind: CronJob
 metadata:
   name: etcd-drift
 spec:
-  schedule: '17 2 * * *'
+  schedule: '17 5 * * *'
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
