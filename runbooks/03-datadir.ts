@@ -14,12 +14,7 @@
 
 import { directory, file, type Host, type Run, runbookCommand } from '../lib/index.ts'
 import { etcdUser } from './02-unit.ts'
-import {
-  dataAndWalPaths,
-  dataParents,
-  directoryUnlessShared,
-  giveDataParentsToRoot,
-} from './etcd/cluster/directories.ts'
+import { dataAndWalPaths, directoryUnlessShared, giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { template } from './etcd/config/template.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { MAY_PREPARE_A_RESTORE } from './etcd/launcher/exceptions.ts'
@@ -74,7 +69,7 @@ export function parentDirectory(path: string) {
 }
 
 /** /var/lib/etcd/etcd1.etcd, below its parent. With `etcd: { walBase: /mnt/wal }`, the write-ahead log gets the same. */
-export function dataDirectories(host: Host, parents = dataParents(host)) {
+export function dataDirectories(host: Host, parents = paths.dataParents(host.cluster)) {
   return [
     ...parents.map(parentDirectory),
     ...dataAndWalPaths(host).map(path => directory(path, { owner: 'etcd', group: 'etcd', mode: '0700' })),

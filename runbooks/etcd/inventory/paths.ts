@@ -77,6 +77,10 @@ export const tmpfilesOverride = '/etc/tmpfiles.d/etcd-server.conf'
 /** A drop-in that 19-remove leaves. It blocks the unit that the managed unit had replaced. */
 export const removedClusterDropIn = `${unitDropInDirectory}/removed-cluster.conf`
 
+/** etcd.dataBase and etcd.walBase. */
+export const dataParents = ({ etcd }: ClusterSpec) => [
+  ...new Set([etcd.dataBase, etcd.walBase ?? etcd.dataBase]),
+]
 export const dataDirectory = (cluster: ClusterSpec, member: HostSpec) =>
   `${cluster.etcd.dataBase}/${member.name}.etcd`
 /** Undefined if the WAL is inside the data directory. */

@@ -16,6 +16,17 @@ export const readErrors = async (member: Host, urls: string[]): Promise<(string 
   return errors.map(error => (error?.endsWith('deadline exceeded') ? 'timed out' : error?.slice(0, 300)))
 }
 
+/** A member on the machine of a load balancer would bypass its firewall. At least avoid the holders of the virtual IP. */
+const chooseClients = (state: ClusterState, holders: Host[]) => {
+  const members = serving(state)
+  for (const avoided of [state.loadBalancers, holders]) {
+    const machines = avoided.map(host => host.machine)
+    const elsewhere = members.filter(member => !machines.includes(member.machine))
+    if (elsewhere.length) return elsewhere
+  }
+  return members
+}
+
 type Endpoint = { address: string; name?: string; error?: string }
 
 /**
@@ -28,10 +39,8 @@ export const readAsClient = async (state: ClusterState): Promise<Endpoint[]> => 
   const offering = await hostsWhere(setUp, host => host.unreachable || configuredVirtualIp(host))
   const endpoints: Endpoint[] = [...setUp, ...(virtualAddress && offering.length ? [virtualAddress] : [])]
   const urls = endpoints.map(({ address }) => url('http', address, haproxy.port))
-  // A member on the machine of a load balancer would bypass its firewall. At least avoid the holder of the virtual IP.
-  const apart = (hosts: Host[]) => serving(state).filter(one => hosts.every(lb => lb.machine !== one.machine))
   const holders = await hostsWhere(reachable(offering), holdsVirtualIp)
-  const clients = [loadBalancers, holders].map(apart).find(found => found.length) ?? serving(state)
+  const clients = chooseClients(state, holders)
   if (!clients[0] || !urls.length || !(await readErrors(clients[0], urls)).some(Boolean)) return endpoints
 
   const answers = await onAll(clients, client => readErrors(client, [...urls, clientUrl(client)]))

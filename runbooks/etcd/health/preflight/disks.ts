@@ -6,7 +6,7 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { quote } from '../../../../lib/util/quote.ts'
 import { bytes, linesOf } from '../../../../lib/util/text.ts'
-import { dataAndWalPaths, dataParents } from '../../cluster/directories.ts'
+import { dataAndWalPaths } from '../../cluster/directories.ts'
 import {
   directoriesOf,
   isData,
@@ -18,7 +18,7 @@ import {
   volumesOf,
 } from '../../cluster/disk-space.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
-import { dataDirectory } from '../../inventory/paths.ts'
+import { dataDirectory, dataParents } from '../../inventory/paths.ts'
 
 const MB = 1_000_000
 /** Free inodes. A restart creates only a few files, including the copies for its rollback. */
@@ -175,17 +175,25 @@ const lowSpace = (host: Host, volume: Volume) => {
     })
   const inodes = fewInodes(host, volume, MIN_INODES.preflight, exists ? warning : refused)
   if (inodes) return inodes
-  // A restore or a backup copies the whole database twice. 08-backup checks the room for the retention.
-  const reserve = (content === 'WAL' ? 0 : 2 * (member?.status?.size ?? 0)) + 64 * MB
-  if (['data', 'WAL', 'backups'].includes(content) && free < reserve)
+  const reserve = reserveOn(volume, member?.status?.size ?? 0)
+  if (reserve && free < reserve.size)
     return warning(message, {
-      because: `${mountPoint} needs ${bytes(reserve)}, for ${content === 'WAL' ? '' : 'twice the database and '}the next WAL file`,
+      because: `${mountPoint} needs ${bytes(reserve.size)}, for ${reserve.purpose}`,
       next,
     })
 }
 
+/** The bytes that must stay free. 08-backup checks the room for the retention. */
+const reserveOn = ({ content }: Volume, databaseSize: number) => {
+  const walFile = 64 * MB
+  if (content === 'WAL') return { size: walFile, purpose: 'the next WAL file' }
+  // A restore or a backup copies the whole database twice.
+  if (content === 'data' || content === 'backups')
+    return { size: 2 * databaseSize + walFile, purpose: 'twice the database and the next WAL file' }
+}
+
 const linkedData = (member: Member) =>
-  [...dataParents(member), ...dataAndWalPaths(member)].map(async path => {
+  [...dataParents(member.cluster), ...dataAndWalPaths(member)].map(async path => {
     const file = await member.file(path)
     if (file?.type !== 'link') return
     const target = resolve(path, '..', file.target ?? '')
