@@ -31,11 +31,15 @@ export const invalidSchedule = async (host: Host): Promise<Problem | undefined> 
 
 const periodOn = async (host: Host): Promise<number | undefined> => {
   const output = (await analyzeSchedule(host)) ?? ''
-  const times = output.matchAll(/(?:Next elapse|Iter\. #2|Iteration #2): \w+ (\S+) (\S+) UTC/g)
-  const [first, second] = [...times].map(([, day, time]) => Date.parse(`${day}T${time}Z`))
-  return first && second ? (second - first) / 1000 : PERIODS.get(host.cluster.backup.schedule)
+  const lines = output.matchAll(/(?:Next elapse|#\d+): \w+ (\S+) (\S+) UTC/g)
+  const times = [...lines].map(([, day, time]) => Date.parse(`${day}T${time}Z`) / 1000)
+  const longestGap = times.slice(1).reduce((longest, time, at) => Math.max(longest, time - times[at]!), 0)
+  return longestGap || PERIODS.get(host.cluster.backup.schedule)
 }
 
-/** Seconds between two scheduled backups. Undefined if the schedule does not repeat, or if no member can compute it. */
+/**
+ * The longest time between two scheduled backups, in seconds: a schedule can pause at night or at the weekend.
+ * Undefined if the schedule does not repeat, or if no member can compute it.
+ */
 export const schedulePeriod = async (members: Host[]): Promise<number | undefined> =>
   (await onAll(reachable(members), periodOn)).find(Boolean)

@@ -16,11 +16,20 @@ const printing = async (output: string, schedule = '*:00') => {
   return (await fakeCluster(spec, () => () => output)).members
 }
 
-test('the period is the time between the next two runs', async () => {
+test('the period is the time between two runs', async () => {
   assert.equal(await schedulePeriod(await printing(HOURLY)), 3600)
   assert.equal(await schedulePeriod(await printing('Failed to parse')), undefined)
   assert.equal(await schedulePeriod(await printing(ONCE)), undefined)
   assert.equal(await schedulePeriod(await printing(HOURLY, 'daily')), 86_400, 'systemd is not asked')
+})
+
+test('the period of a schedule for working hours is its weekend', async () => {
+  const output = `Normalized form: Mon..Fri *-*-* 08..18:00:00
+    Next elapse: Fri 2026-11-20 17:00:00 UTC
+   Iteration #2: Fri 2026-11-20 18:00:00 UTC
+   Iteration #3: Mon 2026-11-23 08:00:00 UTC
+   Iteration #4: Mon 2026-11-23 09:00:00 UTC`
+  assert.equal(await schedulePeriod(await printing(output)), 62 * 3600)
 })
 
 test('a schedule that systemd rejects is a problem', async () => {
@@ -37,7 +46,7 @@ test('analyze_calendar also works without --iterations', () => {
     const script = `PATH=${place}/tools; . runbooks/etcd/backup/backup.sh; analyze_calendar 02:30`
     return execFileSync('dash', ['-c', script], { encoding: 'utf8' })
   }
-  assert.equal(analyze('echo "$TZ $*"'), 'UTC calendar --iterations=2 02:30\n')
+  assert.equal(analyze('echo "$TZ $*"'), 'UTC calendar --iterations=1000 02:30\n')
   assert.equal(analyze('case $* in *--iter*) exit 1 ;; esac; echo "$*"'), 'calendar 02:30\n')
   assert.equal(analyze('echo "Failed to parse" >&2; exit 1'), 'Failed to parse\n')
 })
