@@ -302,9 +302,11 @@ async function startNewCluster(
 
 async function enableMembers({ cluster, change }: RestoreRun, members: Host[]) {
   const hasOldAccess = await mustApplyAccess(cluster)
+  // The backups failed during the outage. status must not count that against the restored cluster.
   const enable = (member: Host) => member.change`
     ${hasOldAccess ? MARK_RESTORED_ACCESS : []}
     remove_staging ${staging(member)}
+    systemctl reset-failed 'etcd-backup*'
     ${enableMember(member)}`
   await change('Enable etcd and resume the backups', members, enable, QUICK)
 }

@@ -59,7 +59,10 @@ all_crashed() { ! pids | grep -Fx "$1"; }
   before=$(pids)
   run -5 runbook 04-cluster --restart --limit etcd2 --yes
   [[ $output == *'0 inodes free for the WAL'* && $(pids) = "$before" ]]
+  run -1 runbook status
+  [[ $output == *'0 inodes free for the WAL'* ]]
   on etcd2 sh -c 'cd /mnt/wal/small && seq 100 | xargs rm'
+  runbook status
   runbook 04-cluster --restart --limit etcd2 --yes
   on etcd2 rm -r /mnt/wal/small
   all_serve

@@ -165,6 +165,34 @@ is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance 
   eventually 20 mailed "Clients get no answer at the virtual IP, $VIRTUAL:2379"
 }
 
+# The timers stay active, but start no backup until `resume_backups`.
+age_backups() {
+  each sh -ec "printf '[Unit]\nConditionPathExists=/never\n' | install -D /dev/stdin /run/systemd/system/etcd-backup.service.d/off.conf
+    systemctl daemon-reload
+    find /var/backups/etcd -name '*.json' -exec sed -i 's/\"at\":\"[^T]*/\"at\":\"$(date -u -d '9 days ago' +%F)/' {} +"
+}
+resume_backups() { each sh -c 'rm -r /run/systemd/system/etcd-backup.service.d && systemctl daemon-reload'; }
+
+@test "F14: stopped backups fail the nightly check, and the mail has the cause" {
+  age_backups
+  unchanged all --dry-run
+  run ! on $OPERATOR systemctl start etcd-drift
+  resume_backups
+  eventually 20 mailed 'The newest good backup is from 9 days ago'
+  mailed 08-backup.ts | grep -e --now
+  operate 08-backup --now
+  jobs_pass
+}
+
+@test "F14: a cluster that is restored after a long outage passes the nightly check" {
+  age_backups
+  each systemctl stop etcd
+  resume_backups
+  run ! on etcd1 systemctl start etcd-backup
+  operate 09-restore --snapshot "$(on $OPERATOR sh -c 'ls /srv/etcd/backups/*/*.db | tail -n 1')" --confirm-cluster "$LAB"
+  jobs_pass
+}
+
 @test "G7: a run does not reboot its own machine" {
   sed "/^      lb1: /a\\      $(grep -o "$OPERATOR: .*" "$BATS_FILE_TMPDIR/inventory")" "$INVENTORY" |
     on $OPERATOR tee /srv/etcd/with-operator.yaml

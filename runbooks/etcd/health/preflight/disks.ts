@@ -63,12 +63,16 @@ export const unwritableData = async (member: Member): Promise<Problems[]> =>
     member.isActive && fewInodes(member, volume, MIN_INODES.restart),
   ])
 
-const fewInodes = (host: Host, { inodes, content, mountPoint }: Volume, needed: number, level = refused) =>
-  (inodes ?? needed) < needed &&
-  level(`${inodes} inodes free for the ${content}`, {
+const fewInodes = (host: Host, volume: Volume, needed: number, level = refused) => {
+  const { inodes = Infinity, content, mountPoint } = volume
+  if (inodes >= needed) return
+  const preventsRestart = isMember(host) && host.hasData && isData(volume) && inodes < MIN_INODES.restart
+  return level(`${inodes} inodes free for the ${content}`, {
+    kind: preventsRestart ? 'inodes' : undefined,
     because: `etcd and the runbooks create files on ${mountPoint}, so it needs ${needed} free inodes`,
     next: ['remove small files of other programs there:', onHost(host, `df -i ${quote(mountPoint)}`)],
   })
+}
 
 const wrongMountOptions = (host: Host, { content, mountPoint, options }: Volume) => {
   const remount = (option: string) => onHost(host, `mount -o remount,${option} ${quote(mountPoint)}`)

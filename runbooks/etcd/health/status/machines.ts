@@ -51,12 +51,14 @@ export const machineFindings = async (state: ClusterState): Promise<Finding[]> =
   const findings = merged(problems.flat()).map(({ sentence, next, equal }) => {
     const { kind } = equal[0]!.problem
     if (kind === 'local-clock') return warn(kind, sentence, next)
+    const onOneHost = equal[1] ? {} : { host: equal[0]!.host }
+    if (kind === 'inodes') return { ...fail(kind, sentence, next), ...onOneHost }
     const isUrgent = equal.some(
       ({ host, problem }) =>
         problem.level === 'fail' && (kind === 'clock' || kind === 'closed' || down.includes(host)),
     )
     const finding = (isUrgent ? fail : warn)(kind === 'clock' ? kind : 'mount', sentence, next)
-    return equal[1] ? finding : { ...finding, host: equal[0]!.host }
+    return { ...finding, ...onOneHost }
   })
   return [...mounts, ...tools.flat(), ...findings]
 }

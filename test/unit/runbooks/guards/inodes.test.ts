@@ -4,7 +4,7 @@ import cluster from '../../../../runbooks/04-cluster.ts'
 import reboot from '../../../../runbooks/18-reboot.ts'
 import all from '../../../../runbooks/all.ts'
 import { edited, restarted } from '../promises/fixture.ts'
-import { freshCluster, refusal } from './fixture.ts'
+import { findingsOf, freshCluster, refusal } from './fixture.ts'
 
 // etcd keeps running without free inodes, but it creates files at each start.
 
@@ -40,4 +40,26 @@ test('a member with few inodes restarts, and a stopped member without inodes is 
   none.on('etcd2').runs = false
   await none.run(cluster)
   assert.ok(none.on('etcd2').runs)
+})
+
+test('status fails with fewer inodes than a restart needs, on the disk of the data or the log', async () => {
+  assert.match(
+    (await findingsOf(await withInodes(99)))[0]!,
+    /^fail inodes: etcd2: 99 inodes free for the data/,
+  )
+  assert.match(
+    (await findingsOf(await withInodes(500, 0)))[0]!,
+    /^fail inodes: etcd2: 0 inodes free for the WAL/,
+  )
+  assert.match((await findingsOf(await withInodes(100)))[0]!, /^warn mount: etcd2: 100 inodes free/)
+
+  const w = await freshCluster()
+  w.answers['etcd2 output free_space'] = ['Avail', ROOM, ROOM, ROOM, '99999999 100000 0 /', ROOM].join('\n')
+  assert.match((await findingsOf(w))[0]!, /^warn mount: etcd2: 0 inodes free for the backups/)
+})
+
+test('the start of a stopped member comes before the inodes of another member', async () => {
+  const w = await withInodes(0)
+  w.on('etcd3').runs = false
+  assert.match((await findingsOf(w)).join('\n'), /^fail member-down.*\nfail inodes/s)
 })
