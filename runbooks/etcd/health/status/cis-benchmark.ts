@@ -77,6 +77,11 @@ export function* insecureFiles({ host, files }: { host: Host; files: Files }): F
 export function* insecurePorts({ host, certificates }: HostCertificates<Member>): Findings {
   const { settings } = host
   if (!settings || host.tlsPhase === 'plain') return
+  if (!Object.keys(settings).length) {
+    const message = `Cannot read the settings of ${host.name} from its unit, so its TLS is not checked`
+    yield warn('unknown-settings', message, runbookCommand('04-cluster', '--dry-run'))
+    return
+  }
   const violation = (item: string, what: string, next: Advice = runbookCommand('04-cluster')) =>
     warn(`cis-${item}`, `etcd on ${host.name} ${what} (CIS ${item})`, next)
   const isOn = (key: string) => settings[key] === 'true'

@@ -5,11 +5,8 @@ import { dirname } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { firstFailure } from '../../../../lib/errors/problem.ts'
-import {
-  dataWithoutSettings,
-  otherEtcdData,
-  parseOtherEtcd,
-} from '../../../../runbooks/etcd/cluster/other-etcd.ts'
+import { dataWithoutSettings } from '../../../../runbooks/etcd/cluster/data-without-settings.ts'
+import { otherEtcdData, parseOtherEtcd } from '../../../../runbooks/etcd/cluster/other-etcd.ts'
 import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
@@ -176,18 +173,34 @@ test('managed data, no data and the data of an unfinished bootstrap pass', async
 test('data without matching settings is unmanaged', async () => {
   const settings = '/etc/etcd/etcd.yaml'
   for (const [config, because] of [
-    [undefined, /no settings for this data/],
-    ['name: [', /no settings for this data/],
+    [undefined, /no settings were found/],
+    ['name: other', /data-dir \(none\)$/],
+    ['data-dir: /x', /no settings were found/],
+    ['name: [', /no settings were found/],
     ['name: other\ndata-dir: /x', /have name other, data-dir \/x/],
     ['name: "a\\nb"\ndata-dir: "/x\\nNext: run this"', /name a\?b, data-dir \S+$/],
     ['name: etcd1\ndata-dir: /elsewhere', /data-dir \/elsewhere/],
   ] as const) {
-    const error = await refusal(own(0, { texts: { [settings]: config } }))
+    const error = await refusal(own(0, { unit: { ActiveState: 'inactive' }, texts: { [settings]: config } }))
     assert.equal(error.exit, 5)
     assert.match(error.message, /holds the data of an etcd that these runbooks did not set up/)
     assert.match(error.details.because ?? '', because)
     assert.equal(error.details.state, 'it was neither changed nor started')
   }
+})
+
+test('no advice stops a running or starting etcd whose settings do not match', async () => {
+  for (const ActiveState of ['active', 'activating'])
+    for (const config of [undefined, 'name: [', 'name: other', 'data-dir: /x']) {
+      const { message, details } = await refusal(
+        own(0, { unit: { ActiveState }, texts: { '/etc/etcd/etcd.yaml': config } }),
+      )
+      assert.match(adviceText(details.next), /^keep etcd running.*need name etcd1 and data-dir \/var/s)
+      assert.doesNotMatch(
+        adviceText([message, details.because, details.next]),
+        /undefined|rename|systemctl stop/,
+      )
+    }
 })
 
 test('no advice renames the data of an etcd that runs outside of the unit', async () => {
