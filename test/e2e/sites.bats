@@ -45,12 +45,18 @@ value() { ctl "$1" get "$2" --print-value-only; }
   run -0 runbook status
 }
 
-@test '--keep is refused while the large site still votes, and works once that site is cut off' {
+@test 'a running, frozen or stopped survivor is refused next to the large site, and is restored once that site is cut off' {
   local keep=(09-restore --from-survivor --keep etcd3 --without 'etcd1,etcd2' --confirm-cluster "$LAB")
   for member in etcd1 etcd2; do as_root "$member" systemctl stop ssh.socket ssh.service; done
   run -5 runbook "${keep[@]}"
   [[ $output == *'etcd3 can still reach a quorum'* ]]
   ctl etcd3 put /last yes
+  on etcd3 systemctl kill -s STOP etcd
+  run -5 runbook "${keep[@]}"
+  [[ $output == *'etcd still listens on etcd1, etcd2'* ]]
+  on etcd3 sh -c 'systemctl kill -s CONT etcd && systemctl stop etcd'
+  run -5 runbook 09-restore --from-survivor --without etcd1,etcd2 --confirm-cluster "$LAB"
+  [[ $output == *'etcd still listens on etcd1, etcd2'* ]]
   fault partition etcd1
   fault partition etcd2
   runbook "${keep[@]}"

@@ -16,9 +16,9 @@ const keepFirst = async (faults: string[], learners = 0) => {
       ACCIDENTS[fault as keyof typeof ACCIDENTS](node, hosts)
   const without = nodes.flatMap(({ name, away }) => (away ? name : [])).join()
   for (const { away, machine } of nodes) if (away) hosts.simulation.switchOff(machine)
-  const run = (): Promise<Problem | undefined> => {
+  const run = (keep = ['--keep', 'etcd1']): Promise<Problem | undefined> => {
     hosts.settle()
-    const words = ['--from-survivor', '--keep', 'etcd1', '--without', without]
+    const words = ['--from-survivor', ...keep, '--without', without]
     return hosts.simulation.run(restore, words).then(
       () => undefined,
       error => error,
@@ -78,4 +78,40 @@ test('--keep accepts a member that is a cluster of its own', async () => {
   const { run } = await keepFirst(['isolated', 'no ssh', 'no ssh'])
   assert.ifError(await run())
   assert.doesNotMatch(String((await run())?.message), REFUSAL)
+})
+
+const LISTENS = /^etcd still listens on .*, and they are a majority/
+
+for (const keep of [[], ['--keep', 'etcd1']]) {
+  const restoreWith = ['--from-survivor', ...keep].join(' ')
+
+  for (const faults of [
+    ['stopped', 'no ssh', 'no ssh'],
+    ['stopped', 'off', 'no ssh', 'no ssh', 'no ssh'],
+    ['stopped', 'isolated', 'no ssh', 'no ssh', 'no ssh'],
+  ])
+    test(`${restoreWith} is refused: ${shown(faults)}`, async () => {
+      const { run, simulation } = await keepFirst(faults)
+      const problem = await run(keep)
+      assert.match(String(problem?.message), LISTENS)
+      assert.deepEqual([problem!.exit, simulation.log], [5, []])
+    })
+
+  for (const faults of [
+    ['stopped', 'no ssh', 'off'],
+    ['stopped', 'no ssh+stopped', 'no ssh+stopped'],
+    ['stopped+isolated', 'no ssh', 'no ssh'],
+  ])
+    test(`${restoreWith} restores: ${shown(faults)}`, async () => {
+      const { run, nodes, commits } = await keepFirst(faults)
+      assert.ifError(await run(keep))
+      assert.ok(commits(nodes[0]!))
+    })
+}
+
+test('a stopped survivor is refused if the majority returns while the question is open', async () => {
+  const { run, nodes, simulation } = await keepFirst(['stopped+isolated', 'no ssh', 'no ssh'])
+  simulation.onAsked(() => nodes[0]!.blocks.clear())
+  assert.match(String((await run([]))?.message), LISTENS)
+  assert.deepEqual(simulation.log, [])
 })

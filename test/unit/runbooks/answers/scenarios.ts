@@ -249,6 +249,14 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
     w => w.restore(['--from-survivor']),
     w => lose(w, 'etcd2', 'etcd3'),
   ),
+  '09-restore --from-survivor with a stopped survivor': withData(
+    w => w.restore(['--from-survivor', '--without', 'etcd2,etcd3', '--dry-run']),
+    w => {
+      w.machines.get('etcd1')!.runs = false
+      for (const name of ['etcd2', 'etcd3']) w.switchOff(name)
+    },
+    pick('probe_ports'),
+  ),
   '09-restore --from-survivor with two survivors': withData(
     w => w.restore(['--from-survivor']),
     w => {
