@@ -7,7 +7,8 @@ import { sh } from '../steps/script.ts'
 import { count, linesOf } from '../util/text.ts'
 import { type Attributes, attributes, difference } from './files.ts'
 
-const admitsOthers = ({ mode }: Attributes) => /[1357]$/.test(mode)
+/** Whether all users may enter a directory. */
+export const admitsOthers = ({ mode }: Attributes) => /[1357]$/.test(mode)
 const admitsGroup = ({ mode }: Attributes) => /[1357].$/.test(mode)
 
 /** A user that has the name of a group is taken for its only member. */

@@ -45,6 +45,23 @@ all_crashed() { ! pids | grep -Fx "$1"; }
   [ "$(ctl etcd3 get /before --print-value-only)" = yes ]
 }
 
+@test "another program keeps its access to a parent that it shares with etcd" {
+  can_enter() { on etcd1 runuser -u www-data -- test -x /mnt/wal/site; }
+  on etcd1 sh -c 'install -d -o www-data /mnt/wal/site && chmod 711 /mnt/wal && chgrp root /mnt/wal'
+  unchanged 03-datadir
+  can_enter
+
+  on etcd1 sh -c 'chgrp www-data /mnt/wal && chmod 700 /mnt/wal && ! systemctl restart etcd'
+  run ! can_enter
+
+  on etcd1 chmod 750 /mnt/wal
+  run -5 runbook 03-datadir
+  follow 'ssh .*chmod o\+x'
+  eventually 60 all_serve
+  unchanged 03-datadir
+  can_enter
+}
+
 @test "status fails for a log disk that is full" {
   # shellcheck disable=SC2016 # expands over there
   on etcd2 sh -c 'fallocate -l $(($(df -B 1 --output=avail /mnt/wal | tail -n 1) - 1000000)) /mnt/wal/ballast'

@@ -12,7 +12,8 @@ import { merged } from '../preflight/findings.ts'
 import type { Finding } from './table.ts'
 
 const problemsOn = async (host: Host) => {
-  const closed = isMember(host) && host.hasManagedUnit && closedDirectory(host, runbookCommand('03-datadir'))
+  const closed =
+    isMember(host) && host.hasManagedUnit && closedDirectory(host, { runbook: runbookCommand('03-datadir') })
   const problems = await allProblems([clockSkew(host), diskProblems(host), closed])
   return problems.flatMap(problem => (problem.level === 'info' ? [] : { host: host.name, problem }))
 }
