@@ -127,7 +127,7 @@ test('a restore onto other machines, and the removal of a member, hand out the n
     await (isRestore ? w.restore(['--snapshot', snapshotOf(0).path]) : w.join(smaller, ['--clients-updated']))
     const text = warnings(w)
     assert.deepEqual(named(text), EVERY_CLIENT)
-    assert.match(text, /etcd3.hosts.*Restart kube-apiserver.*kubeadm-config/s)
+    assert.match(text, /etcd3.hosts.*vip-manager.*restart it.*Restart kube-apiserver.*kubeadm-config/s)
     assert.equal(
       readFileSync(`${own.directory}/access/pg-main/patroni.yml`, 'utf8').includes('10.0.0.13'),
       isRestore,

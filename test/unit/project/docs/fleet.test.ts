@@ -75,7 +75,10 @@ const renewal = (t: TestContext, ...variables: string[]) => {
   for (const name of ['ca.crt', 'pg.crt', 'pg.key']) write(`pki/demo/access/pg/${name}`, 'new')
   for (const node of ['a', 'b', 'c']) write(`${node}/pg.key`, 'old')
   // With --cluster all, the exit code can be that of another cluster.
-  write('bin/zx', '#!/bin/sh\ncase $* in *"cluster all"*) exit $((ALL)) ;; esac\nexit $((DEMO))')
+  write(
+    'bin/zx',
+    '#!/bin/sh\necho "$1" >>ran\ncase $* in *"cluster all"*) exit $((ALL)) ;; esac\nexit $((DEMO))',
+  )
   write('bin/ssh', '#!/bin/sh\n[ "$3" != "$OFF" ] || exit 255\nNODE=$3 exec sh -c "$4"')
   write('bin/chown', `#!/bin/sh\npwd >>${folder}/chowned`)
   const line = `hand_out demo pg '${folder}/$NODE' me 'test $NODE != "$FAILS" || exit 255' a b c`
@@ -104,6 +107,11 @@ test('The renewal job skips a node that is off, and stops at a node that fails t
 test('The renewal job hands out nothing from a refused pki/, also if another cluster has failed', t => {
   for (const all of ['ALL=5', 'ALL=1'])
     assert.deepEqual(renewal(t, all, 'DEMO=5').result, [1, 'old old old', false])
+})
+
+test('The renewal job runs only 05-pki, also if a cluster is down', t => {
+  for (const all of ['ALL=3', 'ALL=10'])
+    assert.match(readFileSync(`${renewal(t, all).folder}/ran`, 'utf8'), /^(runbooks\/05-pki.ts\n)+$/)
 })
 
 test('The renewal job changes no owner below the directory of the client', t => {
