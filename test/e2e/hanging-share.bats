@@ -47,6 +47,14 @@ backups_in() { alter "/^    members:\$/i\\    backup: { directory: $1 }"; }
   [ "$(ctl etcd2 get /before --print-value-only)" = yes ]
 }
 
+@test "a backup that waits for the share stops within 15 s" {
+  # ExecStopPost reads the share only if node_exporter's directory exists.
+  on etcd1 mkdir -p /var/lib/prometheus/node-exporter
+  on etcd1 systemctl start --no-block etcd-backup
+  eventually 10 on etcd1 sh -c 'systemctl is-active etcd-backup | grep activating'
+  on etcd1 timeout 15 systemctl stop etcd-backup
+}
+
 @test "the advice for a lost share ends with a new backup, also if a backup already waits for the share" {
   each systemctl start --no-block etcd-backup
   run -0 runbook status

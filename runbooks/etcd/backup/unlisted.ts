@@ -111,6 +111,22 @@ export const otherDirectories = async (cluster: Cluster) => {
   return found.flat()
 }
 
+const savesElsewhere = ({ name, cluster }: Host, directory: string) =>
+  `${name} saves its backups in ${posix.dirname(directory)}, but the inventory has backup.directory: ${cluster.backup.directory}`
+
+/** A warning if `backup.directory` has changed, and members still save to an old directory that hangs. */
+export const hangingOldDirectory = async (cluster: Cluster): Promise<Problem | undefined> => {
+  const hanging = (await otherDirectories(cluster)).filter(({ hangs }) => hangs)
+  if (!hanging[0]) return
+  const { host, directory } = hanging[0]
+  return warning(`${savesElsewhere(host, directory)}. The old directory gives no answer, ${LEFT_OUT}`, {
+    next: [
+      'A backup that waits for the old directory blocks new backups. Stop it:',
+      hanging.map(one => onHost(one.host, `systemctl stop 'etcd-backup*.service'`)),
+    ],
+  })
+}
+
 /**
  * A member saves its backups outside of `backup.directory`. It is a refusal only if the newest backup is there.
  * So one value of the setting always passes, even if the members differ.
@@ -120,15 +136,15 @@ export const oldBackupDirectory = async (cluster: Cluster): Promise<Problem | un
   if (!others[0]) return
   const own = await newestBackupOf(cluster.members)
   const newer = others.find(({ newest }) => newest && (!own || newestFirst(newest, own) < 0))
-  const { host, directory, hangs } = newer ?? others.find(one => one.hangs) ?? others[0]
-  const installed = posix.dirname(directory)
-  const message = `${host.name} saves its backups in ${installed}, but the inventory has backup.directory: ${cluster.backup.directory}`
-  if (hangs) return warning(`${message}. The old directory gives no answer, ${LEFT_OUT}`)
-  return (newer ? refused : warning)(message, {
+  const hanging = await hangingOldDirectory(cluster)
+  if (hanging && !newer) return hanging
+
+  const { host, directory } = newer ?? others[0]
+  return (newer ? refused : warning)(savesElsewhere(host, directory), {
     because: newer && `the newer backup ${newer.newest!.file} would be left out`,
     next: [
       UPDATE_INVENTORY,
-      `Otherwise set backup.directory to ${installed}. Then run the same command again`,
+      `Otherwise set backup.directory to ${posix.dirname(directory)}. Then run the same command again`,
     ],
   })
 }

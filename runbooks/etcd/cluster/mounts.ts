@@ -102,7 +102,7 @@ export const unmountedBackups = async (members: Host[], level = warning): Promis
     return level(`${paths.backupDirectory(hanging[0].cluster)} gives no answer on ${names(hanging)}`, {
       because: 'its backups cannot be read, and no new backup can be saved there',
       next: [
-        'repair that mount or its server. If it is lost, stop the backups that wait for it. That can take minutes:',
+        'repair that mount or its server. If it is lost, stop the backups that wait for it:',
         hanging.map(member => onHost(member, `systemctl stop 'etcd-backup*'`)),
         'Then set backup.directory to a directory on another disk.',
       ],

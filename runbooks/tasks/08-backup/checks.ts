@@ -10,7 +10,7 @@ import { newestBackupOf } from '../../etcd/backup/manifest.ts'
 import { credentialFiles } from '../../etcd/backup/restic/service.ts'
 import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
-import { oldBackupDirectory, otherDirectories } from '../../etcd/backup/unlisted.ts'
+import { hangingOldDirectory, oldBackupDirectory, otherDirectories } from '../../etcd/backup/unlisted.ts'
 import { unsafeBackupDirectory } from '../../etcd/cluster/directories.ts'
 import { unmountedBackups } from '../../etcd/cluster/mounts.ts'
 import { inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
@@ -42,6 +42,7 @@ export async function checkPrerequisites(run: Run<'now'>, hosts: Host[]) {
   await report(
     members.map(member => noRoomForBackup(member)),
     retentionTooLong(members),
+    hangingOldDirectory(cluster),
   )
 }
 

@@ -118,6 +118,20 @@ test('a restore warns that it leaves out an earlier backup directory that hangs'
   assert.doesNotMatch((await findingsOf(w, withNewDirectory(w))).join(), /set backup.directory to/)
 })
 
+test('status and 08-backup name the stop of the backups on each member whose old directory hangs', async t => {
+  const w = await freshCluster()
+  // etcd1 has no backup, and its old directory answers.
+  w.answers['etcd1 output directory='] = ''
+  hang(t, w, ['etcd2', 'etcd3'])
+  const found = (await findingsOf(w, withNewDirectory(w))).find(one => one.includes('backup-directory'))
+  assert.match(found!, /etcd2 saves.*gives no answer/)
+  assert.deepEqual(found!.match(/\S+(?= "systemctl stop 'etcd-backup)/g), ['10.0.0.12', '10.0.0.13'])
+
+  w.events.length = 0
+  await w.run(backup, [], withNewDirectory(w))
+  assert.match(JSON.stringify(w.events), /old directory gives no answer.*systemctl stop/)
+})
+
 test('only a killed stat counts as a share that hangs', async t => {
   const { run, stub, read } = sandbox(t)
   const output = async (script: Script | string) => {
