@@ -57,9 +57,9 @@ export const dataWithoutSettings = async (member: Member): Promise<Problem | und
   if (settings?.name === name && settings['data-dir'] === directory) return
   if (settings?.name === name && settings['data-dir'] && hasManagedSettings(member))
     return refused(`${name} has data in ${directory}, but its settings name ${settings['data-dir']}`, {
-      because: 'etcd.dataBase has changed, and this data may be an old copy',
+      because: 'data-dir was edited on the host, or etcd.dataBase has changed. This data may be an old copy',
       state: 'it was neither changed nor started',
-      next: ['undo the change of etcd.dataBase. If you have moved the data, move it back.', MOVE_DATA],
+      next: ['undo that change. If you have moved the data, move it back.', MOVE_DATA],
     })
   const ifInUse = await adviceIfInUse([member])
   if (!ifInUse && (await isRebuilt(member))) return
