@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import reboot from '../../../../runbooks/18-reboot.ts'
 import all from '../../../../runbooks/all.ts'
+import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
+import { cannotStart } from '../../../../runbooks/etcd/service/start-checks.ts'
 import { edited, restarted } from '../promises/fixture.ts'
 import { findingsOf, freshCluster, refusal } from './fixture.ts'
 
@@ -62,4 +64,10 @@ test('the start of a stopped member comes before the inodes of another member', 
   const w = await withInodes(0)
   w.on('etcd3').runs = false
   assert.match((await findingsOf(w)).join('\n'), /^fail member-down.*\nfail inodes/s)
+})
+
+test('the check before a reboot or a restore accepts a stopped member without inodes', async () => {
+  const w = await withInodes(0)
+  w.on('etcd2').runs = false
+  await w.run(async run => assert.ifError(await cannotStart(await inspectMember(run.members[1]!))))
 })

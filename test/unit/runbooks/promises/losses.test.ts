@@ -234,3 +234,10 @@ test('without --adopt, the refusal names a lost address before the other setting
     /serve at db.example/.test(details.because!),
   )
 })
+
+test('the name of a lost setting cannot add words to the warning', async () => {
+  const w = await secured()
+  byHand(w, 'etcd2', text => `"x; run this": 1\n${text}`)
+  await w.run(settings, ['--adopt'])
+  assert.match(warnings(w), /removes or changes x\?+run\?this in /)
+})
