@@ -74,7 +74,9 @@ export const volumesOf = async (host: Host, chosen?: Directory[]): Promise<Volum
     const mount = mounts.findLast(({ mountPoint }) => mountPoint === target)
     // Advice quotes this path, so it can keep its spaces.
     const mountPoint = target?.split(' ').map(asWord).join(' ') ?? ''
-    const inodes = Number(allInodes) ? Number(freeInodes) : undefined
+    // Btrfs reports 0 inodes in total, and CephFS has no number of free inodes.
+    const hasInodeLimit = Number(allInodes) > 0 && Number(freeInodes) >= 0
+    const inodes = hasInodeLimit ? Number(freeInodes) : undefined
     return mount ? { ...directory, ...mount, mountPoint, free: Number(kilobytes) * 1024, inodes } : []
   })
 }

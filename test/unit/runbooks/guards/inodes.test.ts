@@ -60,6 +60,14 @@ test('status fails with fewer inodes than a restart needs, on the disk of the da
   assert.match((await findingsOf(w))[0]!, /^warn mount: etcd2: 0 inodes free for the backups/)
 })
 
+test('a file system that reports no number of free inodes causes no finding, and no refusal', async () => {
+  const w = await freshCluster()
+  w.answers['etcd2 output free_space'] = ['Avail', ...Array(5).fill('99999999 48211 - /')].join('\n')
+  assert.doesNotMatch((await findingsOf(w)).join('\n'), /inodes/)
+  await w.run(all, [], edited(w.demo))
+  assert.equal(restarted(w).length, 3)
+})
+
 test('the start of a stopped member comes before the inodes of another member', async () => {
   const w = await withInodes(0)
   w.on('etcd3').runs = false
