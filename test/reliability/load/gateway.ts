@@ -118,6 +118,8 @@ const answer = (call: ClientRequest, tls: boolean, body: unknown, options: CallO
         text += chunk
         if (!options.onLine) return
         timer.refresh()
+        // A resumed watch can send megabytes in one line. Splitting it after each chunk would stall all clients.
+        if (!chunk.includes('\n')) return
         const lines = text.split('\n')
         text = lines.pop()!
         for (const line of lines) options.onLine(parsed(line))

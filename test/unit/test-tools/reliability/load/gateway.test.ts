@@ -74,3 +74,19 @@ test('a stream gives each line as it comes', async () => {
   )
   assert.deepEqual(lines, [{ result: 1 }, { result: 2 }])
 })
+
+test('a line of 32 MB costs a stream about as much CPU time as a plain response', async () => {
+  const line = `${JSON.stringify({ value: 'x'.repeat(32_000_000) })}\n`
+  const cpuTime = async (options: { onLine?: () => void }) => {
+    const before = process.cpuUsage()
+    await asking(
+      (_, response) => response.end(line),
+      endpoint => call(endpoint, '/v3/watch', {}, { timeout: 60_000, ...options }),
+    )
+    const { user, system } = process.cpuUsage(before)
+    return user + system
+  }
+  const plain = await cpuTime({})
+  const streamed = await cpuTime({ onLine: () => {} })
+  assert.ok(streamed < 10 * plain, `${streamed} µs, against ${plain} µs`)
+})
