@@ -79,7 +79,7 @@ export const ROWS: Row[] = [
     7: ['A minor upgrade runs on one member at a time', '10-upgrade'],
     8: ['An unfinished upgrade is rolled back, and etcd 3.6 or later is downgraded', '10-upgrade'],
     9: ['A cluster is defragmented, and recovers from a NOSPACE alarm', '14-maintenance'],
-    10: ['Each client gets a certificate and access to only its key prefixes', '13-client-access'],
+    10: ['Each client gets a certificate and a role for its key prefixes', '13-client-access'],
     11: ['A client that is removed from the inventory is revoked, and its watches end', '13-client-access'],
     12: ['Prometheus and Grafana monitor the cluster, and each alert names a command', '15-monitoring'],
     13: ['An existing cluster is adopted with its data, IDs and certificates', '17-adopt'],
