@@ -8,7 +8,7 @@ import { command } from '../../../lib/util/quote.ts'
 import { Secret } from '../../../lib/util/secret.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { type CertificateFacts, certificatesIn, inspectCertificate, pemOf } from './certificate.ts'
-import { newestVersions } from './chain.ts'
+import { withoutOldIntermediates } from './chain.ts'
 import { type KeyFile, keyIn } from './keys.ts'
 import { caFault } from './validity.ts'
 
@@ -92,7 +92,7 @@ export const crossSignedPath = ({ certificate }: CaPaths): string => certificate
 /** Loads a CA. @throws Problem exit 2 if it cannot sign at `now` */
 export const loadCa = (files: CaPaths, now: Date): Ca => {
   const invalid = (what: string, next: Advice) => usage(`${files.certificate} ${what}`, { next })
-  const certificates = newestVersions(readCertificates(files), now)
+  const certificates = withoutOldIntermediates(readCertificates(files), now)
   const key = keyIn(readCaKey(files))
   const own = certificates.find(one => one.checkPrivateKey(key))
   const facts = inspectCertificate(String(own))

@@ -4,13 +4,19 @@ import { hasSameKey, issuerAmong, nameOf, readableCertificates } from './certifi
 const endOf = ({ validTo }: X509Certificate) => Date.parse(validTo)
 
 const isSameCa = (a: X509Certificate, b: X509Certificate) =>
-  a.ca && b.ca && a.subject === b.subject && a.issuer === b.issuer && hasSameKey(a, b)
+  a === b || (a.ca && b.ca && a.subject === b.subject && a.issuer === b.issuer && hasSameKey(a, b))
 
 /** Replaces each CA with its renewed version, if the list has one that is already valid. Go and OpenSSL use that version. */
 export const newestVersions = (certificates: X509Certificate[], now: Date): X509Certificate[] => {
   const started = certificates.filter(one => new Date(one.validFrom) <= now)
   const newestFirst = started.toSorted((a, b) => endOf(b) - endOf(a))
   return [...new Set(certificates.map(one => newestFirst.find(other => isSameCa(one, other)) ?? one))]
+}
+
+/** The CAs of a file, without the intermediates that it has in a renewed version. An expired root stays, so a run refuses it. */
+export const withoutOldIntermediates = (cas: X509Certificate[], now: Date): X509Certificate[] => {
+  const newest = newestVersions(cas, now)
+  return cas.filter(one => newest.includes(one) || issuerAmong(one, [one]))
 }
 
 /**

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import pki from '../../../../runbooks/05-pki.ts'
@@ -10,7 +11,7 @@ import {
 } from '../../../../runbooks/etcd/health/status/certificates.ts'
 import { expiringClients } from '../../../../runbooks/etcd/health/status/clients.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { loadCa } from '../../../../runbooks/etcd/pki/ca.ts'
+import { caPaths, loadCa } from '../../../../runbooks/etcd/pki/ca.ts'
 import {
   activateNextCa,
   addNextCa,
@@ -72,6 +73,7 @@ describe('a company CA', needs('openssl'), () => {
   for (const [name, days] of Object.entries({ soon: 20.5, urgent: 3.5, expired: -1, future: 500 }))
     addVersion(name, 'etcd', days)
   addVersion('old-root', 'root', 3.5)
+  addVersion('expired-root', 'root', -1)
 
   const pem = (names: string) =>
     names
@@ -114,11 +116,17 @@ describe('a company CA', needs('openssl'), () => {
     ['urgent rekeyed', 'root', /^fail: .* expires in 3 days with the CA “Acme etcd”$/],
     ['expired future', 'root', /^fail: .* has expired with the CA “Acme etcd”$/],
     ['etcd', 'etcd old-root', /^fail: .* expires in 3 days with the CA “Acme root”$/],
+    ['etcd', 'old-root', /^fail: The client CA “Acme root” on etcd1 expires in 3 days$/],
     ['urgent', 'urgent root', /^fail: The client CA “Acme etcd” on etcd1 expires in 3 days$/],
   ] as const)
     test(`status names the issuer that expires first: ${appended} appended, ${cas} trusted`, async () => {
       assert.match(await findingsFor(withKey(cas), pem(`members ${appended}`), pem(cas)), expected)
     })
+
+  test('status gives a damaged CA file no name', async () => {
+    const findings = await findingsFor(withKey('etcd root'), pem('members etcd'), 'damaged')
+    assert.equal(findings, 'fail: The client CA on etcd1 cannot be read')
+  })
 
   test('05-pki names the issuer that expires first, in one warning and in its table', async () => {
     const demo = provided('soon', 'root')
@@ -161,6 +169,26 @@ describe('a company CA', needs('openssl'), () => {
         withKey(`${chain} root`),
       ])
         await assert.rejects(warningsOf(demo), /expired on/)
+  })
+
+  // 12-rotate-certificates would replace all certificates at the same time, without a rollback.
+  test('05-pki refuses an expired root, also next to its renewed version', async () => {
+    await assert.rejects(warningsOf(provided('etcd', 'root expired-root')), /expired on/)
+    const demo = withKey('expired-root root')
+    demo.pki.clientCa!.key = company.at('root-key.pem')
+    await assert.rejects(warningsOf(demo), /expired on/)
+  })
+
+  test('a CA is loaded next to a CA with a type of key that Node cannot read', () => {
+    company.ca('other', { subject: '/CN=Other root', key: 'rsa:2048' })
+    const { raw } = new X509Certificate(pem('other'))
+    const RSA = '06092a864886f70d010101'
+    raw.write('06092a864886f70d01017f', raw.indexOf(RSA, 0, 'hex'), 'hex')
+    company.write('other.pem', String(new X509Certificate(raw)))
+    assert.equal(
+      loadCa(caPaths(withKey('etcd root other'), 'client'), new Date()).facts.commonName,
+      'Acme etcd',
+    )
   })
 
   test('status counts the issuer in a client’s folder until the renewed folder is handed out', async () => {
