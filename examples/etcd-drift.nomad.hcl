@@ -1,7 +1,7 @@
 job "etcd-drift" {
   type = "batch"
   periodic {
-    crons            = ["17 5 * * *"]
+    crons            = ["47 5 * * *"]
     prohibit_overlap = true
   }
   group "shard" {

@@ -1,7 +1,7 @@
 name: etcd
 on:
   schedule:
-    - cron: '17 2 * * *'
+    - cron: '47 2 * * *'
   workflow_dispatch:
 permissions:
   contents: read

@@ -1,4 +1,4 @@
-# Schedule this pipeline for 02:00 UTC. The runner needs this in its config.toml:
+# Schedule this pipeline for 02:47 UTC. The runner needs this in its config.toml:
 #   volumes = ["/srv/etcd/pki:/srv/etcd/pki", "/srv/etcd/secrets:/srv/etcd/secrets:ro", "/srv/etcd/ssh:/home/node/.ssh:ro"]
 workflow:
   rules:

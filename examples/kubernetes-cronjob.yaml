@@ -3,7 +3,7 @@ kind: CronJob
 metadata:
   name: etcd-drift
 spec:
-  schedule: '17 5 * * *'
+  schedule: '47 5 * * *'
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:

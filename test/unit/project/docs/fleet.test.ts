@@ -119,6 +119,13 @@ test('The renewal job changes no owner below the directory of the client', t => 
   assert.ok(!readFileSync(`${folder}/chowned`, 'utf8').includes(folder))
 })
 
+test('The example schedules start after a hanging backup.copy has timed out', () => {
+  // An hourly backup starts within 5 minutes, and its copy times out after 30. status ignores a running backup.
+  for (const name of ['etcd-drift.nomad.hcl', 'github-actions.yml', 'kubernetes-cronjob.yaml'])
+    assert.ok(Number(/(\d+) \d+ \* \* \*/.exec(example(name))?.[1]) > 35, name)
+  assert.ok(Number(/OnCalendar=\d+:(\d+)/.exec(example('etcd-drift.timer'))?.[1]) > 35)
+})
+
 test('The example pipelines and the CronJob are valid YAML, and every mount has a volume', () => {
   const [gitlab, github, job] = ['gitlab-ci.yml', 'github-actions.yml', 'kubernetes-cronjob.yaml'].map(name =>
     parse(example(name)),
