@@ -88,7 +88,8 @@ let template: CertificateFolder | undefined
 export const providedCertificates = (parent = temporaryFolder()) => {
   if (!template) {
     template = certificateFolder()
-    template.ca('ca')
+    // With equal lifetimes, the CA would expire first whenever openssl needs more than a second.
+    template.ca('ca', { days: 91 })
     for (const name of MEMBERS) template.member(name)
     for (const name of CLIENTS) template.client(name)
   }

@@ -51,7 +51,7 @@ test('an expired CA is refused, except for its rotation', async () => {
   await prepareCertificates(demo, {}, NO_PROMPTS, { allowExpiredCa: true })
 })
 
-/** The errors and warnings after so many days. The certificates and their CA are valid for 90 days. */
+/** The errors and warnings after so many days. The certificates are valid for 90 days, and their CA for 91. */
 const messagesAfter = (days: number) => {
   const { demo } = providedCertificates()
   const provided = readProvidedCertificates(demo())!
@@ -69,7 +69,7 @@ test('provided certificates and their CA are checked against the date', needs('o
   const soon = messagesAfter(70)
   assert.equal(soon.length, 5)
   assert.match(soon[0]!, /^certs\/etcd1\.pem expires on .* Get a new certificate from ca/)
-  const late = messagesAfter(91)
+  const late = messagesAfter(92)
   assert.match(late[0]!, /^certs\/ca\.pem expired on /)
   assert.match(late[2]!, /^certs\/etcd1\.pem expired on /)
 })
