@@ -94,5 +94,6 @@ all_crashed() { ! pids | grep -Fx "$1"; }
   run -0 runbook 00-preflight
   [[ $output != *'not held'* ]]
   run ! on etcd1 apt-get -y purge etcd-server
-  all_serve
+  # The package has closed /var/lib/etcd, so etcd crashes once within 30 s.
+  eventually 60 all_serve
 }

@@ -128,7 +128,9 @@ program() { (cd "$ROOT" && node --import tsx test/lab/programs.ts "$@" | tail -n
 
 @test "G5: the guide's commands leave one copy of the previous cluster for each member" {
   guide() { grep "^/opt/.* restic $1" "$ROOT/docs/restic.md" | sed "s/=demo/=$LAB/; s/id=ID/${2-}/"; }
-  old=$(on etcd1 sh -c "$(guide snapshots)" | grep -om 1 'id=[0-9a-f]*')
+  # A closed pipe would kill restic before it removes its lock.
+  snapshots=$(on etcd1 sh -c "$(guide snapshots)")
+  old=$(grep -om 1 'id=[0-9a-f]*' <<<"$snapshots")
   current=$(($(copies) - $(copies "$old")))
   [ "$(copies "$old")" -gt 3 ]
   on etcd1 sh -ec "$(guide forget "$old")"
