@@ -141,7 +141,7 @@ is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance 
   on $OPERATOR sh -ec "$(commands_of_step 8)"
   eventually 20 mailed 'etcd-drift.service failed on'
   on lb1 sh -c 'echo "# by hand" >>/etc/haproxy/haproxy.cfg'
-  run -10 fire etcd-drift 04:59:48
+  run -10 fire etcd-drift 05:46:48
   [[ $output == *'-# by hand'* && $(on $OPERATOR systemctl --failed) == *etcd-drift.service* ]]
   eventually 20 mailed '-# by hand'
 }
