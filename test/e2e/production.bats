@@ -12,46 +12,25 @@ load clients/folder-writers.bash
 load clients/default-client.bash
 load cluster/production.bash
 
-# production-ufw.bats replaces this function.
-firewall_tool() { echo nftables; }
-
 setup_file() {
   export TO=${ETCD_RUNBOOKS_ETCD:-3.5.16}
   FROM=$(minor_before "$TO") || FROM=$TO
-  lab_up_with_sudo "e2e-production-$(firewall_tool)" --etcd "$FROM" --members 12 --lbs 6
-  NET=$(address etcd1 | cut -d. -f1-3)
-  export FROM NET ENDPOINT=https://$NET.200:2379 CLIENTS=$BATS_FILE_TMPDIR/clients INVENTORY=$BATS_FILE_TMPDIR/clone/hosts.yaml
-  mkdir "$CLIENTS" "${INVENTORY%/*}"
-  ln -s "$ROOT/examples" "${INVENTORY%/*}"
+  export FROM
+  example_lab "e2e-production-$(firewall_tool)" --etcd "$FROM" --members 12 --lbs 6
 }
 
-teardown_file() {
-  stop_clients
-  stop_default_client
-  lab_down
-}
+teardown_file() { remove_example; }
 
-setup() {
-  [ ! -e "$BATS_FILE_TMPDIR/failed" ] || skip 'an earlier step failed'
-  cd "${INVENTORY%/*}"
-}
-teardown() { [ "${BATS_TEST_COMPLETED-}" ] || touch "$BATS_FILE_TMPDIR/failed"; }
+setup() { continue_example; }
+teardown() { note_failure; }
 
 voters() { admin member list | awk -F', ' '$6 == "false" { print $3 }' | sort | xargs; }
 id_of() { admin member list | awk -F', ' -v name="$1" '$3 == name { print $1 }'; }
 
 @test "H6: the commands of docs/production.md set the example up" {
-  page_step 1
-  adapt_example
   start_stranger
-  page_step 2
-  for user in restic restic-pki; do
-    at $STORE sh -c "useradd -m -p '*' $user && mkdir ~$user/.ssh && cat >~$user/.ssh/authorized_keys" <"secrets/${user/restic/sftp}.pub"
-  done
-  for step in 3 4 5 6; do page_step $step; done
+  set_up_example
   [ "$(stat -c %a monitoring/main/alerts.yml)" = 644 ]
-  at 11 cat /opt/etcd/bin/etcdctl | install /dev/stdin "$CLIENTS/etcdctl"
-  restart_all_clients pki/main/access
   holds
   # The stranger would notice an open port.
   echo "$NET.11/22" | at $STORE sh -c 'cat >>/root/ports'

@@ -1,7 +1,31 @@
 # An operator with examples/production.yaml. Load after lab.bash, cluster.bash, folder-writers.bash and default-client.bash.
-# A machine is the last byte of its address: 11 to 22 can be members, 101 to 105 load balancers, and 106 is the store.
+# A machine is the last byte of its address: 11 to 22 can be members, 101 to 105 load balancers, and the last host is the store.
 
-STORE=106
+# production-ufw.bats replaces this function.
+firewall_tool() { echo nftables; }
+
+# example_lab NAME FLAG…: needs at least three members, and `--lbs 3`. The operator's directory is still empty
+example_lab() {
+  lab_up_with_sudo "$@"
+  NET=$(address etcd1 | cut -d. -f1-3)
+  STORE=$(listed lb | tail -n 1)
+  export NET STORE ENDPOINT=https://$NET.200:2379 CLIENTS=$BATS_FILE_TMPDIR/clients INVENTORY=$BATS_FILE_TMPDIR/clone/hosts.yaml
+  mkdir "$CLIENTS" "${INVENTORY%/*}"
+  ln -s "$ROOT/examples" "${INVENTORY%/*}"
+}
+
+remove_example() {
+  stop_clients
+  stop_default_client
+  lab_down
+}
+
+# For setup and teardown: each test runs in the operator's directory, unless an earlier test has failed.
+continue_example() {
+  [ ! -e "$BATS_FILE_TMPDIR/failed" ] || skip 'an earlier step failed'
+  cd "${INVENTORY%/*}" || return
+}
+note_failure() { [ "${BATS_TEST_COMPLETED-}" ] || touch "$BATS_FILE_TMPDIR/failed"; }
 
 # at MACHINE COMMAND…: runs as root
 at() {
@@ -31,7 +55,7 @@ edit() {
   {
     for machine in $(listed etcd); do printf "$NET.$machine/%s\n" 2379 2380 2381; done
     for machine in $(listed lb) 200; do echo "$NET.$machine/2379"; done
-  } | at $STORE sh -c 'cat >/root/new && mv /root/new /root/ports'
+  } | at "$STORE" sh -c 'cat >/root/new && mv /root/new /root/ports'
 }
 # give NAME MACHINE
 give() { edit "s/^\(      $1: \).*/\1$NET.$2/"; }
@@ -39,7 +63,7 @@ give() { edit "s/^\(      $1: \).*/\1$NET.$2/"; }
 # The store is in no list of the firewall. It tries each port of the cluster every second.
 start_stranger() {
   # shellcheck disable=SC2016 # expands over there
-  at $STORE systemd-run --quiet timeout 3h bash -c 'while :; do
+  at "$STORE" systemd-run --quiet timeout 3h bash -c 'while :; do
     timeout 1 bash -c "for port in $$(xargs </root/ports); do (: </dev/tcp/\$$port && echo \$$port >>/root/reached) & done; sleep 1"
   done 2>/dev/null'
 }
@@ -74,6 +98,19 @@ page_step() {
   local commands
   commands=$(commands_of_step "$1")
   eval "${commands//10.0.0.31/$NET.$STORE}"
+}
+
+# Follows steps 1 to 6 of docs/production.md, and starts the clients.
+set_up_example() {
+  page_step 1
+  adapt_example
+  page_step 2
+  for user in restic restic-pki; do
+    at "$STORE" sh -c "useradd -m -p '*' $user && mkdir ~$user/.ssh && cat >~$user/.ssh/authorized_keys" <"secrets/${user/restic/sftp}.pub"
+  done
+  for step in 3 4 5 6; do page_step $step; done
+  at 11 cat /opt/etcd/bin/etcdctl | install /dev/stdin "$CLIENTS/etcdctl"
+  restart_all_clients pki/main/access
 }
 
 # The runbook commands in the standard input, as a name and flags.
@@ -144,6 +181,6 @@ holds() {
   run -0 runbook all --dry-run
   run -0 lost_keys
   [ -z "$output" ]
-  run -0 at $STORE sh -c 'touch /root/reached && sort -u /root/reached'
+  run -0 at "$STORE" sh -c 'touch /root/reached && sort -u /root/reached'
   [ -z "$output" ]
 }
