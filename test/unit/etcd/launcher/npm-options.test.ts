@@ -21,8 +21,11 @@ const npmRun = (words: string) =>
 for (const option of sampleOf(['--dry-run', '-n', '--check', '--limit=etcd1', '--restart'], 3))
   test(`a runbook does not start if npm has taken ${option}`, () => {
     const { status, stderr } = npmRun(option)
-    assert.equal(status, 2)
-    assert.ok(stderr.includes(`npm has taken ${option.split('=')[0]},`), stderr)
+    const [name] = option.split('=')
+    // Since version 12, npm itself refuses an option that it does not know.
+    const isUnknownToNpm = stderr.includes('EUNKNOWNCONFIG')
+    assert.equal(status, isUnknownToNpm ? 1 : 2)
+    assert.ok(stderr.includes(isUnknownToNpm ? `- ${name}\n` : `npm has taken ${name},`), stderr)
   })
 
 test('npm can have its own options, and passes the options after --', () =>
