@@ -27,7 +27,7 @@ import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { loaded, withLines } from '../inventory/helper.ts'
 import { expiringAt } from './expiry.ts'
 import { DAY, memberWith, NO_PROMPTS, spec } from './fixtures.ts'
-import { CLIENTS, certificateFolder, providedCertificates } from './openssl.ts'
+import { CLIENTS, certificateFolder, openssl, providedCertificates } from './openssl.ts'
 
 const inDays = (days: number) => new Date(Date.now() + days * DAY)
 
@@ -48,11 +48,14 @@ const expiryWarningsOf = async (demo: ClusterSpec) =>
   (await warningsOf(demo)).replace(/\n?Every client certificate.*/, '')
 
 /** The findings of status for a member with this server certificate and this CA file. */
-const findingsFor = async (demo: ClusterSpec, certificate: string, cas: string) => {
-  const host = await memberWith(demo, {
+const findingsFor = (demo: ClusterSpec, certificate: string, cas: string) =>
+  findingsWith(demo, {
     'text /etc/etcd/ssl/server/tls.crt': certificate,
     'text /etc/etcd/ssl/client-ca.crt': cas,
   })
+
+const findingsWith = async (demo: ClusterSpec, files: Record<string, string>) => {
+  const host = await memberWith(demo, files)
   const findings = expiringCertificates({ host, certificates: await readCertificates(host, new Date()) })
   return [...findings].map(({ level, message }) => `${level}: ${message}`).join('\n')
 }
@@ -122,6 +125,36 @@ describe('a company CA', needs('openssl'), () => {
     test(`status names the issuer that expires first: ${appended} appended, ${cas} trusted`, async () => {
       assert.match(await findingsFor(withKey(cas), pem(`members ${appended}`), pem(cas)), expected)
     })
+
+  test('status follows each certificate through the CA file of its own kind', async () => {
+    const findingsIf = (client: string, peer: string) =>
+      findingsWith(withKey('etcd root'), {
+        'text /etc/etcd/ssl/server/tls.crt': pem('members'),
+        'text /etc/etcd/ssl/peer/tls.crt': pem('members'),
+        'text /etc/etcd/ssl/client-ca.crt': pem(client),
+        'text /etc/etcd/ssl/peer-ca.crt': pem(peer),
+      })
+    const expires = 'certificate on etcd1 expires in 3 days with the CA “Acme etcd”'
+    assert.equal(await findingsIf('root etcd', 'root urgent'), `fail: The peer ${expires}`)
+    assert.equal(await findingsIf('root urgent', 'root etcd'), `fail: The server ${expires}`)
+  })
+
+  test('an intermediate with the same name and key is not a renewal, if another root has signed it', async () => {
+    const other = company.ca('foreign-root', { subject: '/CN=Foreign root', days: 900 })
+    const signing = ['-CA', other.certificate, '-CAkey', other.key, '-days', '800']
+    company.write('crossed.pem', openssl('x509', '-in', company.at('etcd.pem'), ...signing))
+    const findings = await findingsFor(withKey('etcd root'), pem('members urgent crossed'), pem('root'))
+    assert.equal(findings, 'fail: The server certificate on etcd1 expires in 3 days with the CA “Acme etcd”')
+  })
+
+  test('a host cannot write a command with the name of an issuer', async () => {
+    company.ca('hostile', { subject: '/CN=x $(reboot) `id`|sh', by: 'root', days: 3 })
+    company.member('forged', { by: 'hostile', sans: [] })
+    for (const cas of ['root', 'hostile root']) {
+      const findings = await findingsFor(withKey('etcd root'), pem('forged hostile'), pem(cas))
+      assert.match(findings, /^fail: .* CA “x \?\?reboot\? \?id\?\?sh”.*$/)
+    }
+  })
 
   test('status gives a damaged CA file no name', async () => {
     const findings = await findingsFor(withKey('etcd root'), pem('members etcd'), 'damaged')
