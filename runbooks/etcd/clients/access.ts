@@ -4,7 +4,7 @@ import { sync } from '../../../lib/resources/local-files.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
-import { HANDED_OUT, localRecord, REVOKED, type Recorded, retire } from '../pki/local-record.ts'
+import { HANDED_OUT, localRecord, type Recorded, retire, revokedDirectory } from '../pki/local-record.ts'
 
 // The clients that the inventory lists under `access`.
 
@@ -46,7 +46,6 @@ export const describeAccess = ({ all, read, write }: Access): string => {
 }
 
 const accessDirectory = ({ pki }: ClusterSpec) => join(pki.directory, 'access')
-const revokedDirectory = ({ pki }: ClusterSpec) => join(pki.directory, REVOKED)
 
 /** The folder of each client, in pki/<cluster>/access. */
 export const clientFolders = (cluster: ClusterSpec): ClientFolder[] =>

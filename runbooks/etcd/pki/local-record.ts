@@ -1,8 +1,10 @@
 import { X509Certificate } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { failed } from '../../../lib/errors/problem.ts'
 import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import { certificatesIn, inspectCertificate, issuerAmong } from './certificate.ts'
@@ -93,9 +95,23 @@ const certificateIn = memoize(file =>
 const filesBelow = (folder: string): string[] =>
   existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : []
 
+/** The path of the directory for revoked certificates, which may not exist. @throws Problem exit 1 if it is a file */
+export const revokedDirectory = ({ pki }: Pick<ClusterSpec, 'pki'>): string => {
+  const path = join(pki.directory, REVOKED)
+  if (!existsSync(path) || statSync(path).isDirectory()) return path
+  throw failed(`${path} is a file, but must be a directory`, {
+    because: 'copying a certificate creates such a file if the directory does not exist yet',
+    state: 'the certificate in that file is not revoked',
+    next: [
+      'move the file into a new directory. If you copied several certificates, copy the others again. Then run this again:',
+      command`mv ${path} ${path}.crt && mkdir ${path} && mv ${path}.crt ${path}/`,
+    ],
+  })
+}
+
 /** The client certificates in all subdirectories of the PKI directory, or in `only`. `path` is relative to the PKI directory. */
-export const clientCertificates = ({ pki }: Pick<ClusterSpec, 'pki'>, only = '') =>
-  filesBelow(join(pki.directory, only))
+export const clientCertificates = ({ pki }: Pick<ClusterSpec, 'pki'>, only: typeof REVOKED | '' = '') =>
+  filesBelow(only ? revokedDirectory({ pki }) : pki.directory)
     .map(path => join(only, path))
     // In the directory for revoked certificates, any file name counts.
     .filter(path => /^revoked\/.*(?<!\.key)$|\/[^/]*\.(crt|cer|pem)$/.test(path))

@@ -26,6 +26,7 @@ test('no other script or advice has an mv of data', () => {
     'runbooks/etcd/cluster/renamed-data.ts',
     'runbooks/etcd/health/status/storage.ts', // backups
     'runbooks/etcd/pki/allowed-peer-names.ts', // a certificate
+    'runbooks/etcd/pki/local-record.ts', // a certificate
     'runbooks/etcd/pki/old-directory.ts', // a file of the PKI
     'runbooks/etcd/service/start-checks.ts', // a CRL
     'runbooks/tasks/08-backup/checks.ts', // backups

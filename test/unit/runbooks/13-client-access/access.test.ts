@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { adviceLines } from '../../../../lib/errors/advice.ts'
 import { compare } from '../../../../lib/steps/ensure.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import access from '../../../../runbooks/13-client-access.ts'
@@ -157,6 +158,20 @@ test('a client whose certificate was revoked is given another one', async () => 
   assert.notEqual(readFileSync(file, 'utf8'), before)
   const [serial] = revoked()[0]!
   assert.equal(serial, inspectCertificate(before)?.serial)
+})
+
+test('a certificate that was copied to the name “revoked” gets an error, and the advice revokes it', async () => {
+  const { w, directory, revoked } = await site()
+  await w.run(access)
+  const leaked = readFileSync(join(directory, 'access/team-a/team-a.crt'), 'utf8')
+  writeFileSync(join(directory, 'revoked'), leaked)
+  for (const runbook of [access, pki])
+    await assert.rejects(w.run(runbook), { message: /\/revoked is a file, but must be a directory$/ })
+  const { details } = await w.run(access).catch(problem => problem)
+  for (const line of adviceLines(details.next))
+    if ('command' in line) execFileSync('sh', ['-ec', line.command ?? ''])
+  await w.run(access)
+  assert.deepEqual(revoked()[0], [inspectCertificate(leaked)?.serial])
 })
 
 test('authentication stays off if the users are missing', async () => {
