@@ -50,10 +50,7 @@ copies_in() {
 keep_open() { { "${@:2}" || :; touch "$KEPT/$1.closed"; } </dev/null >"$KEPT/$1.out" 2>&1 3>&- & }
 
 # commands STEP: prints the commands of this step of the page
-commands() {
-  sed -n '/^## When an operator leaves/,/^## /p' "$ROOT/SECURITY.md" |
-    awk -v step="$1." '/^[0-9]+\. / { at = $1 } /```/ { code = !code; next } code && at == step { $1 = $1; print }' | grep .
-}
+commands() { page_commands SECURITY.md 'When an operator leaves' "$1"; }
 
 # step STEP: runs its commands next to the inventory. The only member needs --allow-downtime.
 step() {

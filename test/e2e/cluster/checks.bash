@@ -93,6 +93,15 @@ kill_at() {
   esac
 }
 
+# page_commands PAGE HEADING [STEP]: prints the code in this section, or in one of its numbered steps. It fails if there is none.
+page_commands() {
+  awk -v heading="$2" -v step="${3-}" '
+    /^ *```/ { code = !code; indent = index($0, "`"); next }
+    !code && /^#+ / { inside = substr($0, length($1) + 2) == heading; at = "" }
+    !code && /^[0-9]+\. / { at = $1 + 0 }
+    inside && code && (step == "" || at == step) { print substr($0, indent) }' "$ROOT/$1" | grep .
+}
+
 # commands_of_step NUMBER: of docs/production.md. It fails if the step has none.
 commands_of_step() {
   awk -v step="$1" '/^\*\*[0-9]\. / { inside = $1 == "**" step "." } /^```$/ { code = 0 } inside && code; /^```sh/ { code = 1 }' \

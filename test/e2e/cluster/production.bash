@@ -91,19 +91,30 @@ answered() {
   esac
 }
 
+# The commands of the pages call these.
+zx() { answered "$(basename "$1" .ts)" "${@:2}"; }
+npx() { zx "${@:2}"; }
+
+# guide PAGE HEADING [STEP]: runs these commands in the current shell, with the names and the ssh key of the lab
+guide() {
+  local commands
+  commands=$(page_commands "$@")
+  commands=${commands//pki\/demo/pki/main}
+  eval "${commands//ssh admin@10.0.0./ssh -i $LAB_KEYS/id_ed25519 -o UserKnownHostsFile=$LAB_KEYS/known_hosts admin@$NET.}"
+}
+
 # page_step NUMBER: runs the commands of this step of docs/production.md
 page_step() {
-  # shellcheck disable=SC2317,SC2329 # the page calls it
-  npx() { answered "$(basename "$2" .ts)" "${@:3}"; }
   local commands
   commands=$(commands_of_step "$1")
   eval "${commands//10.0.0.31/$NET.$STORE}"
 }
 
-# Follows steps 1 to 6 of docs/production.md, and starts the clients.
+# set_up_example [SETTING]: follows steps 1 to 6 of docs/production.md, and starts the clients
 set_up_example() {
   page_step 1
   adapt_example
+  [ -z "${1-}" ] || echo "    $1" >>"$INVENTORY"
   page_step 2
   for user in restic restic-pki; do
     at "$STORE" sh -c "useradd -m -p '*' $user && mkdir ~$user/.ssh && cat >~$user/.ssh/authorized_keys" <"secrets/${user/restic/sftp}.pub"
@@ -144,6 +155,13 @@ run_and_follow() {
     next+=$'\n'$(grep -A 1 '^ *touch ' <<<"$printed" | runbooks_in | sort -u)
   fi
   while read -ra words; do [ -z "${words-}" ] || run_and_follow "${words[@]}" || return; done <<<"$next"
+}
+
+# Follows “Hand out a folder again” in docs/clients.md, for both clients.
+hand_out_folders() {
+  restart_all_clients pki/main/access
+  touch pki/main/access/{billing,reports}/handed-out
+  answered 08-backup
 }
 
 # advised NAME: runs the first command of status that names this runbook
