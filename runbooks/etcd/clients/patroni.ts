@@ -131,6 +131,18 @@ export const patroniInKnownNamespaces = async (member: Host): Promise<PatroniSea
 export const canDemote = ({ isPaused, hasLeader, nodes }: Patroni): boolean =>
   (hasLeader || nodes.length > 0) && !(isPaused && nodes.every(node => node.isPaused))
 
+/** Debian also has an idle patroni.service, so systemctl accepts that name. */
+export const USE_UNIT_NAME =
+  "Use the name of Patroni's unit. A wrong name may print no error. With Debian's patroni@15-main, patronictl needs -c /etc/patroni/15-main.yml."
+const LIST_UNITS = command("systemctl list-units 'patroni*' --no-pager")
+/** Belongs to each advice that stops, starts or restarts Patroni. */
+export const FIND_UNIT: Advice = [USE_UNIT_NAME, 'This shows the name on a Patroni node:', LIST_UNITS]
+export const STOP_PATRONI: Advice = [
+  command('systemctl stop patroni'),
+  'A wrong unit name stops nothing. Check that Patroni no longer runs:',
+  LIST_UNITS,
+]
+
 export const pauseAdvice = (clusters: Patroni[]): Advice => [
   `PostgreSQL stays writable during the pause, but has no automatic failover. On a node of ${clusters.map(({ prefix }) => prefix).join(', and of ')}:`,
   command('patronictl pause --wait'),

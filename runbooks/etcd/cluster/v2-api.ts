@@ -16,6 +16,7 @@ export const v2ApiInUse = (
     next: [
       !hasKeys && 'Fix that error, and run the same command again. Or, if the v2 API is on:',
       'Move all clients to the v3 API. For Patroni: pause it, change etcd: to etcd3: in its settings, restart it, and resume it.',
+      "Use the name of Patroni's unit, such as Debian's patroni@15-main. A wrong name may print no error.",
       `Then remove enable-v2 from ${settings}, and restart one member at a time.`,
       'See “The v2 API” in docs/coming-from.md.',
     ],

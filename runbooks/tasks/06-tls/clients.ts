@@ -4,6 +4,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { haproxyService, haproxySettings } from '../../07-haproxy.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
+import { FIND_UNIT } from '../../etcd/clients/patroni.ts'
 import { folderNames, updateFolders } from '../../etcd/clients/update-folders.ts'
 import { inspectMember } from '../../etcd/cluster/state.ts'
 import { hasHaproxy } from '../../etcd/network/haproxy.ts'
@@ -32,6 +33,7 @@ export async function createClientCredentials(run: Run) {
     folders.some(({ program }) => program === 'patroni') && [
       'Pause Patroni before its restart, and resume it afterwards:',
       ['pause', 'resume'].map(verb => command`patronictl ${verb} --wait`),
+      FIND_UNIT,
     ],
   ]
   await run.report(warning(`Hand out ${folderNames(run.cluster, folders)} now`, { next: steps }))

@@ -3,7 +3,13 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
-import { keysInKnownNamespaces, listedNamespaces, patroniPrefixes } from '../../etcd/clients/patroni.ts'
+import {
+  keysInKnownNamespaces,
+  listedNamespaces,
+  patroniPrefixes,
+  STOP_PATRONI,
+  USE_UNIT_NAME,
+} from '../../etcd/clients/patroni.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { wrapperFile } from '../../etcd/inventory/paths.ts'
 import { confirmSetAside } from '../../etcd/service/set-aside.ts'
@@ -86,8 +92,8 @@ export async function confirmRestore(run: RestoreRun, question: string) {
   if (!message) return ask(question)
   // --confirm-cluster and --dry-run do not show the question.
   const next = [
-    'Otherwise a lagging replica can become the primary and lose rows. With failsafe_mode, this stop ends all writes, so first pass a --dry-run of the restore. Note the node with the PostgreSQL primary. On each other node:',
-    command('systemctl stop patroni'),
+    "Otherwise a lagging replica can become the primary and lose rows. With failsafe_mode, the stop ends all writes, so first pass a --dry-run. Note the primary. On each other node, with your unit's name, such as patroni@15-main:",
+    STOP_PATRONI,
   ]
   await report(warning(message, { next }))
   await ask(`${question}
@@ -107,10 +113,10 @@ async function deleteElectionKeys(member: Host): Promise<Advice> {
   const shown = prefixes.slice(0, MAX_COMMANDS)
   const mayHaveOthers = !isComplete || shown.length < prefixes.length
   return [
-    (shown.length > 0 || mayHaveOthers) && 'Then delete the old keys that choose a primary.',
+    shown.length > 0 && 'Then delete the old keys that choose a primary.',
     shown.map(deleteBelow),
     mayHaveOthers && [
-      `For each ${shown.length ? 'other ' : ''}Patroni cluster, insert the namespace and the scope from patroni.yml:`,
+      `Delete the old keys of each ${shown.length ? 'other ' : ''}Patroni cluster. Insert NAMESPACE and SCOPE:`,
       deleteBelow('/NAMESPACE/SCOPE/'),
     ],
   ]
@@ -122,8 +128,9 @@ async function deleteElectionKeys(member: Host): Promise<Advice> {
  */
 export const restartPatroni = async (member: Host, use: PatroniUse): Promise<Advice> => [
   `${ifUsed([use], 'Restart Patroni now, in this order, or PostgreSQL can lose rows')}.`,
+  USE_UNIT_NAME,
   'Patroni may run only on the last primary. On each other node:',
-  command('systemctl stop patroni'),
+  STOP_PATRONI,
   await deleteElectionKeys(member),
   'On the last primary:',
   command('systemctl restart patroni'),

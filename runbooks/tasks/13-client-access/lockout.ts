@@ -7,6 +7,7 @@ import { linesOf, listedFew } from '../../../lib/util/text.ts'
 import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
 import {
   canDemote,
+  FIND_UNIT,
   isPlainPrefix,
   type Patroni,
   patroniInKnownNamespaces,
@@ -171,6 +172,7 @@ export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem 
       `${name} is paused${patroni.hasLeader ? '' : ' and has no leader'}, so PostgreSQL has no automatic failover`,
       {
         next: [
+          FIND_UNIT,
           `On each node that has no password yet, replicas first: ${configure}. Then restart only Patroni, so that PostgreSQL keeps running:`,
           command('systemctl restart patroni'),
           'Wait until this shows every node and a leader. An earlier resume can promote a second primary:',
@@ -195,6 +197,7 @@ export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem 
       next: [
         patroni && 'After a restore, keep the order of “Restore under Patroni” in docs/restore.md.',
         `On each node, ${configure}. Then restart ${TITLES[program]} there.`,
+        patroni && FIND_UNIT,
       ],
     },
   )

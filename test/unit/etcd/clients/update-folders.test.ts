@@ -127,7 +127,10 @@ test('a restore onto other machines, and the removal of a member, hand out the n
     await (isRestore ? w.restore(['--snapshot', snapshotOf(0).path]) : w.join(smaller, ['--clients-updated']))
     const text = warnings(w)
     assert.deepEqual(named(text), EVERY_CLIENT)
-    assert.match(text, /etcd3.hosts.*vip-manager.*restart it.*Restart kube-apiserver.*kubeadm-config/s)
+    assert.match(
+      text,
+      /etcd3.hosts.*patroni@15-main.*vip-manager.*restart it.*Restart kube-apiserver.*kubeadm-config/s,
+    )
     assert.equal(
       readFileSync(`${own.directory}/access/pg-main/patroni.yml`, 'utf8').includes('10.0.0.13'),
       isRestore,
@@ -144,5 +147,6 @@ test('a TLS migration hands out the folders before it asks to stop serving http'
   })
   await w.run(tls)
   assert.deepEqual(named(text), EVERY_CLIENT)
+  assert.match(text, /Pause Patroni before its restart.*patroni@15-main.*list-units/s)
   assert.equal(await w.run(writeFolders), 0)
 })

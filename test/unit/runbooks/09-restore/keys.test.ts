@@ -75,7 +75,10 @@ test('a backup and a revision both report the skipped keys of Patroni', async ()
   for (const words of [KEYS, [...KEYS, '--revision', '1']]) {
     const w = comparing({ patroni: 1 })
     assert.equal(await w.restore(words), 0)
-    assert.match(JSON.stringify(w.events), /1 patroni.*Patroni's replication state is skipped/)
+    assert.match(
+      JSON.stringify(w.events),
+      /1 patroni.*Patroni's replication state is skipped.*patroni@15-main.*list-units/,
+    )
   }
 })
 

@@ -120,6 +120,17 @@ test('the operator learns to stop the replicas while the old cluster still runs,
   }
 })
 
+test('a restore names Debian’s unit before each stop of Patroni, and checks the stop afterwards', async () => {
+  const w = withClients()
+  await w.restore(RESTORE)
+  for (const advice of [w.events, w.next()])
+    assert.match(
+      JSON.stringify(advice),
+      /patroni@15-main.*systemctl stop patroni.*wrong unit name.*systemctl list-units 'patroni\*'/,
+    )
+  assert.match(JSON.stringify(w.next()), /patronictl needs -c \/etc\/patroni\/15-main.yml/)
+})
+
 test('the first question of a restore names the effect on PostgreSQL', async () => {
   for (const words of [RESTORE, ['--from-survivor', '--without', 'etcd2,etcd3']]) {
     const w = withClients()

@@ -78,8 +78,11 @@ test('kube-apiserver gets its folder first, then Patroni pauses, and the other c
   assert.match(printed(), /access\/pg-main.*patronictl resume.*access\/gateway.*restart APISIX/)
 
   for (const [keys, expected] of [
-    [{ ...STOPPED, '/service/pg/config': { pause: true } }, /is paused and has no leader.*patronictl resume/],
-    [STOPPED, /is stopped or locked out/],
+    [
+      { ...STOPPED, '/service/pg/config': { pause: true } },
+      /is paused and has no leader.*patroni@15-main.*list-units.*systemctl restart patroni.*patronictl resume/,
+    ],
+    [STOPPED, /is stopped or locked out.*patroni@15-main.*list-units/],
     [patroni({ version: '4.1.1' }), /^(?!.*(Patroni|APISIX))/],
   ] as const) {
     scan.keys = { ...others, ...keys }

@@ -201,7 +201,7 @@ const refusals: [Answers, RegExp][] = [
   [running(KUBESPRAY, { 'endpoint status': '' }), /is not serving/],
   [
     running(DEBIAN, { v2_keys: '/service/main/leader' }),
-    /keys in the v2 API.*main.leader.*etcd3:.*enable-v2/s,
+    /keys in the v2 API.*main.leader.*etcd3:.*patroni@15-main.*enable-v2/s,
   ],
   [running(withVariables(DEBIAN, { ENABLE_V2: 'True' }), { v2_keys: '/a' }), /has keys in the v2 API/],
   [running(DEBIAN, { v2_keys: 'Error: 110: denied' }), /Cannot read the v2 API.*110: denied/s],
