@@ -1,6 +1,7 @@
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { ROOT } from '../lab/paths.ts'
 import { type EndToEnd, endToEndTests } from '../runner/bats.ts'
+import { withMade } from './generated-section.ts'
 import { markdownTable } from './markdown.ts'
 import { GUIDES, idsOf, ROWS, type Row } from './scenarios.ts'
 
@@ -8,8 +9,8 @@ import { GUIDES, idsOf, ROWS, type Row } from './scenarios.ts'
 const proofsOf = ({ id }: Row, tests: readonly EndToEnd[]): EndToEnd[] =>
   tests.filter(({ name }) => idsOf(name).includes(id))
 
-/** Renders test/e2e/README.md. `pages` are the runbooks that can be linked. */
-const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string[]): string => {
+/** Renders the tables of test/e2e/README.md. `pages` are the runbooks that can be linked. */
+const scenarioTables = (tests: readonly EndToEnd[], pages: readonly string[]): string => {
   const where = (row: Row) =>
     row.where
       .split(', ')
@@ -25,8 +26,6 @@ const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string[]): st
     return `## ${letter}. ${title}\n\n${markdownTable(['row', 'what works', 'where', 'tested by'], cells)}`
   })
   return [
-    '# Scenarios',
-    '<!-- Made from the names of the end-to-end tests by `npm run docs`. -->',
     'Sections A to E cover five kinds of published etcd guides, and F covers later operations. Each row names a result, its\n' +
       'runbook and its test files. The name of each test starts with its row, such as `A7`.',
     ...sections,
@@ -37,7 +36,12 @@ const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string[]): st
 
 /** test/e2e/README.md as it should be now. */
 export const currentPage = (): string =>
-  scenariosPage(
-    endToEndTests(),
-    readdirSync(`${ROOT}docs/runbooks`).map(file => file.replace(/\.md$/, '')),
+  withMade(
+    readFileSync(`${ROOT}test/e2e/README.md`, 'utf8'),
+    '<!-- Made from the names of the end-to-end tests by `npm run docs`. -->',
+    scenarioTables(
+      endToEndTests(),
+      readdirSync(`${ROOT}docs/runbooks`).map(file => file.replace(/\.md$/, '')),
+    ),
+    'test/e2e/README.md has lost its markers',
   )
