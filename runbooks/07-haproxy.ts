@@ -61,7 +61,7 @@ export default runbook(
       'zx runbooks/07-haproxy.ts --dry-run  # show what would change',
       'zx runbooks/07-haproxy.ts            # apply it; clients reconnect once',
       "curl -s 'http://127.0.0.1:8404/;csv'  # on a load balancer: member states",
-      'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
+      'etcdctl --endpoints 10.0.0.21:2379 --cacert … --cert … --key … member list',
     ],
     next: runbookCommand('08-backup'),
     prepare: cluster => readProvidedCertificates(cluster),
