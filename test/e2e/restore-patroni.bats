@@ -75,11 +75,11 @@ follow_steps() {
     fi
     echo "following:$sentence $line"
     case $sentence in
-      *'n each other node'*) host=$replica ;;
+      *'n each other node:') host=$replica ;;
       *'n the last primary:') host=$primary ;;
     esac
     case $sentence in
-      *'no longer runs:') [[ $(on_node "$host" "$line") != *running* ]] ;;
+      *'no Patroni runs:') [[ $(on_node "$host" "$line") != *running* ]] ;;
       *'as the leader:') check=$line && eventually 120 leads_or_is_paused "$host" "$check" ;;
       *'Maintenance mode: on'*)
         if shows_pause "$host" "$check"; then on_node "$host" "$line"; fi

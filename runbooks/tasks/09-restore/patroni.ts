@@ -92,7 +92,7 @@ export async function confirmRestore(run: RestoreRun, question: string) {
   if (!message) return ask(question)
   // --confirm-cluster and --dry-run do not show the question.
   const next = [
-    "Otherwise a lagging replica can become the primary and lose rows. With failsafe_mode, the stop ends all writes, so first pass a --dry-run. Note the primary. On each other node, with your unit's name, such as patroni@15-main:",
+    'Otherwise a lagging replica can become the primary and lose rows. With failsafe_mode, this stop ends all writes, so first pass a --dry-run of the restore. Note the node with the PostgreSQL primary. On each other node:',
     STOP_PATRONI,
   ]
   await report(warning(message, { next }))

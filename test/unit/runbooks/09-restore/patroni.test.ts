@@ -120,13 +120,13 @@ test('the operator learns to stop the replicas while the old cluster still runs,
   }
 })
 
-test('a restore names Debian’s unit before each stop of Patroni, and checks the stop afterwards', async () => {
+test('a restore names Debian’s unit with each stop of Patroni, and checks the stop', async () => {
   const w = withClients()
   await w.restore(RESTORE)
   for (const advice of [w.events, w.next()])
     assert.match(
       JSON.stringify(advice),
-      /patroni@15-main.*systemctl stop patroni.*wrong unit name.*systemctl list-units 'patroni\*'/,
+      /systemctl stop patroni.*does not stop.*patroni@15-main.*systemctl list-units 'patroni\*'/,
     )
   assert.match(JSON.stringify(w.next()), /patronictl needs -c \/etc\/patroni\/15-main.yml/)
 })
