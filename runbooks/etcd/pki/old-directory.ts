@@ -81,7 +81,7 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
   const { host, name, path, found, wanted, isForeign, unknown } = first
   const source = readProvidedCertificates(cluster)?.cas[kind]?.shown ?? caPaths(cluster, kind).certificate
   const next = isExternalCa(cluster, kind)
-    ? `update the inventory and your CA files. To replace a CA, first make every client trust both. Then append ${path} of ${name} to ${source}, and run this again (docs/certificates.md, “Another CA”)`
+    ? `update the inventory and your CA files. To replace a CA, first make every client trust both. Then append ${path} of ${name} to ${source}, and run this again (docs/certificates.md, “Another CA”). For a renewed CA, see “When an issuer expires” there`
     : howToUpdate(cluster)
   const ca = nameOf(certificatesIn(unknown)[0]!.subject)
   if (!isForeign)

@@ -18,6 +18,7 @@ import { hostsOf } from '../inventory/cluster.ts'
 import { clientCaFile, pair, peerCaFile, revokedFile } from '../inventory/paths.ts'
 import { type CaKind, isExternalCa } from '../pki/ca.ts'
 import { readableCertificates } from '../pki/certificate.ts'
+import { RENEW_ISSUER } from '../pki/chain.ts'
 import { isIntact } from '../pki/host-certificates.ts'
 import { hasDamagedCrl } from '../pki/revocation.ts'
 import { faultsOf } from '../pki/validity.ts'
@@ -57,7 +58,7 @@ export const installCertificates = ({ cluster }: Host): Advice => {
 }
 
 const replaceExpiredCa = ({ cluster }: Host, kind: CaKind): Advice => {
-  if (isExternalCa(cluster, kind)) return 'replace the CA: see “Another CA” in docs/certificates.md'
+  if (isExternalCa(cluster, kind)) return RENEW_ISSUER
   const away = names(hostsOf(cluster).filter(host => host.unreachable))
   return [
     away &&

@@ -88,7 +88,8 @@ const withAnotherCa = async () => {
 
 test('all members load a new CA before it issues certificates, and the old CA is removed last', async () => {
   const { w, both, onlyNew } = await withAnotherCa()
-  await assert.rejects(w.run(pki, [], onlyNew), /etcd1 trusts another client CA than/)
+  const { message, details } = await w.run(pki, [], onlyNew).catch(error => error)
+  assert.match(`${message} ${details.next}`, /etcd1 trusts another client CA than.*“When an issuer expires”/)
   await assert.rejects(w.run(pki, ['--limit', 'etcd1'], both), /etcd2 has not loaded every CA/)
   w.quitAt('Install the CAs on the members')
   await assert.rejects(w.run(pki, ['--confirm'], both), { exit: 130 })

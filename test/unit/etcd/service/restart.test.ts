@@ -120,6 +120,18 @@ test('an untrusted, expired or mismatched certificate blocks a restart', async (
   assert.match((await found(NOW, ca.certificate, 'b'.repeat(64)))!.message, /changed after the installation/)
 })
 
+test('the refusal for an expired CA of the operator names the guide for an expired issuer', async () => {
+  const ca = await authority()
+  const { certificate } = await issue(spec(), ca, NOW)
+  const texts = { [pair('server').certificate]: certificate, [clientCaFile]: ca.certificate }
+  const cluster = clusterOf(1)
+  const external = { ...cluster, pki: { ...cluster.pki, clientCa: { certificate: 'ca.pem', key: 'ca.key' } } }
+  const refusal = await asked(external, [{ texts }], ({ members }) =>
+    unusableCertificate(members[0]!, later(4000)),
+  )
+  assert.match(JSON.stringify(refusal!.details.next), /“When an issuer expires”/)
+})
+
 test('a dry run does not refuse a certificate that it would have replaced', async () => {
   const ca = await authority()
   const texts = {
