@@ -43,7 +43,10 @@ has_expired() {
 
 renew_after_expiry() {
   local heading='Renew an issuer that has expired' machine
-  for kind in client peer; do renewed_chain $kind >"$kind.pem"; done
+  for kind in client peer; do
+    renewed_chain $kind >"$kind.pem"
+    page_commands docs/certificates.md "$heading" 1 | sed "s/ca.pem\|FILE/$kind.pem/g" | sh -e | grep ': OK$'
+  done
   for machine in $(listed etcd); do at "$machine" sh -ec "$(page_commands docs/certificates.md "$heading" 2)"; done
   for machine in $(listed lb); do at "$machine" sh -ec "$(page_commands docs/certificates.md "$heading" 3)"; done
   guide docs/certificates.md "$heading" 4
