@@ -142,7 +142,11 @@ describe('a company CA', needs('openssl'), () => {
   test('an intermediate with the same name and key is not a renewal, if another root has signed it', async () => {
     const other = company.ca('foreign-root', { subject: '/CN=Foreign root', days: 900 })
     const signing = ['-CA', other.certificate, '-CAkey', other.key, '-days', '800']
-    company.write('crossed.pem', openssl('x509', '-in', company.at('etcd.pem'), ...signing))
+    const sameCa = ['-subj', '/CN=Acme etcd', '-key', company.at('etcd-key.pem')]
+    company.write(
+      'crossed.pem',
+      openssl('req', '-x509', ...sameCa, '-addext', 'basicConstraints=critical,CA:TRUE', ...signing),
+    )
     const findings = await findingsFor(withKey('etcd root'), pem('members urgent crossed'), pem('root'))
     assert.equal(findings, 'fail: The server certificate on etcd1 expires in 3 days with the CA “Acme etcd”')
   })
