@@ -31,8 +31,6 @@ is_refused() {
   for machine in $(listed etcd); do run ! connects "$BATS_TEST_TMPDIR/$1" "$1" "$machine"; done
 }
 
-clients_write() { eventually 30 both_wrote_since "$(now)"; }
-
 @test 'the production example runs, and has a client with a password' {
   set_up_example
   holds

@@ -190,9 +190,11 @@ accept_loss_since() {
   restart_all_clients
 }
 
+clients_write() { eventually 30 both_wrote_since "$(now)"; }
+
 # What must hold after each step.
 holds() {
-  eventually 30 both_wrote_since "$(now)"
+  clients_write
   default_client_works
   run -0 runbook status
   [[ $output == *'Healthy: '* ]]

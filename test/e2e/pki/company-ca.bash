@@ -48,7 +48,7 @@ load_chains() {
   for machine in $(listed etcd); do at "$machine" systemctl restart --no-block etcd; done
   eventually 30 admin endpoint health
   for machine in $(listed lb); do at "$machine" systemctl reload haproxy; done
-  eventually 30 both_wrote_since "$(now)"
+  clients_write
   restart_all_clients pki/main/access
 }
 
