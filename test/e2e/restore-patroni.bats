@@ -66,7 +66,7 @@ leads_or_is_paused() { shows_as_leader "$@" || shows_pause "$@"; }
 
 # follow_steps HEADING: runs each command of this warning in $output, where and when the sentence above it prescribes.
 follow_steps() {
-  local line sentence='' host check
+  local line sentence='' host check units
   [[ $output == *"$1"* ]]
   while read -r -u 4 line; do
     if ! [[ $line =~ ^(ssh|systemctl|timeout|patronictl)\  ]]; then
@@ -79,7 +79,10 @@ follow_steps() {
       *'n the last primary:') host=$primary ;;
     esac
     case $sentence in
-      *'no Patroni runs:') [[ $(on_node "$host" "$line") != *running* ]] ;;
+      *'no Patroni runs:')
+        units=$(on_node "$host" "$line")
+        [[ $units != *running* ]]
+        ;;
       *'as the leader:') check=$line && eventually 120 leads_or_is_paused "$host" "$check" ;;
       *'Maintenance mode: on'*)
         if shows_pause "$host" "$check"; then on_node "$host" "$line"; fi
