@@ -9,7 +9,8 @@ import { type Attributes, attributes, difference } from './files.ts'
 
 /** Whether all users may enter a directory. */
 export const admitsOthers = ({ mode }: Attributes) => /[1357]$/.test(mode)
-const admitsGroup = ({ mode }: Attributes) => /[1357].$/.test(mode)
+/** Whether its group may enter a directory. */
+export const admitsGroup = ({ mode }: Attributes) => /[1357].$/.test(mode)
 
 /** A user that has the name of a group is taken for its only member. */
 const admits = (directory: Attributes, group: string) =>

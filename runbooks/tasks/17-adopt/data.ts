@@ -1,12 +1,16 @@
 import { dirname } from 'node:path'
 import { type Problems, refused } from '../../../lib/errors/problem.ts'
+import { admitsGroup, admitsOthers, wouldExposeFiles } from '../../../lib/resources/directories.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import { hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { partsOf } from '../../etcd/cluster/directories.ts'
 import { readMounts } from '../../etcd/cluster/disk-space.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
 import {
   dataDirectory,
+  dataParents,
   ETCD_USER,
   etcdDirectory,
   isInDirectory,
@@ -69,6 +73,28 @@ export const otherFileSystem = (member: Member): Problems => {
     return refused(`${key} is on another file system than ${from} on ${name}`, {
       because: 'an adoption renames the data, and does not copy it',
       next: `set ${key} to a directory on the file system at ${asWord(await mountPointOf(member, from))}`,
+    })
+  })
+}
+
+/** A directory above the data that only root can enter. The user etcd may not exist yet, so this reads the modes. */
+export const closedParents = (member: Member): Problems => {
+  const bases = dataParents(member.cluster)
+  if (!member.unmanaged || member.unmanaged.user === ETCD_USER) return
+  // The adoption sets the modes of the bases.
+  const above = bases.flatMap(partsOf).filter(path => !bases.includes(path))
+  return above.map(async path => {
+    const found = await member.file(path)
+    if (found?.owner !== 'root' || admitsOthers(found)) return
+    if (found.group === ETCD_USER && admitsGroup(found)) return
+    const exposed = await wouldExposeFiles(member, path, found)
+    return refused(`The user etcd cannot enter ${path} on ${member.name}`, {
+      because: 'etcd runs as that user after the adoption, and its data is below that directory',
+      next: [
+        exposed?.details.next,
+        `let all users pass through ${path}:`,
+        onHost(member, `chmod o+x ${path}`),
+      ],
     })
   })
 }

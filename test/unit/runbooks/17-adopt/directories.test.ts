@@ -71,3 +71,20 @@ test('another user of etcd may own the old data directory, but no directory abov
   assert.match((await ofK8s('/var/lib/etcd')).join('\n'), /give.*data.*user.*systemctl restart/s)
   await assert.rejects(ofK8s('/var/lib/etcd/data'), /can change \/var\/lib\/etcd on/)
 })
+
+test('the dry run finds a directory above the data that only root can enter, and prints the repair', async () => {
+  const below = (mode: string) => {
+    const w = withUnit('User=root', n => ({
+      ...withVariables(DEBIAN, { DATA_DIR: '/srv/dcs/data' })(n),
+      user: 'root',
+    }))
+    for (const { files } of w.machines.values()) files.set('/srv/dcs', { ...FILE, type: 'directory', mode })
+    const { spec } = w
+    return w.run(adopt, ['--dry-run'], { ...spec, etcd: { ...spec.etcd, dataBase: '/srv/dcs/data' } })
+  }
+  const { exit, message, details } = await below('0700').catch(error => error)
+  assert.equal(exit, 5)
+  assert.match(message, /^The user etcd cannot enter \/srv\/dcs on/)
+  assert.match(adviceText(details.next), /chmod o\+x \/srv\/dcs/)
+  assert.ok(await below('0701'))
+})
