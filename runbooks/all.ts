@@ -98,6 +98,8 @@ export default runbook(
     // The certificates of a moved member needed its old address until now.
     const addresses = await addressesInUse(cluster)
     if (oldAddresses.some(address => !addresses.includes(address))) await include(pki)
+    // A migration to TLS sends the clients to the load balancers, so these must serve first.
+    if (!isNew && !hadTls && cluster.loadBalancers.length) await include(haproxy)
     await include(tls)
     await include(haproxy)
     await include(backup)

@@ -1,13 +1,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { HEADER } from '../../../lib/resources/files.ts'
+import install from '../../../runbooks/01-install.ts'
+import unit from '../../../runbooks/02-unit.ts'
+import datadir from '../../../runbooks/03-datadir.ts'
+import startCluster from '../../../runbooks/04-cluster.ts'
 import pki from '../../../runbooks/05-pki.ts'
 import tls from '../../../runbooks/06-tls.ts'
+import all from '../../../runbooks/all.ts'
 import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
 import { TLS_PHASES } from '../../../runbooks/etcd/config/etcd-yaml.ts'
 import { configFile, haproxyConfig, pair } from '../../../runbooks/etcd/inventory/paths.ts'
 import { emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
 import { commandsOf, killed, killedRuns, moments } from '../simulation/kill.ts'
+import { emptyHosts } from './promises/fixture.ts'
 
 const plainCluster = (setup?: Parameters<typeof runningCluster>[0]) =>
   runningCluster({ phase: 'plain', ...setup })
@@ -145,4 +151,16 @@ test('each step of a dry run shows the difference that it makes in the real run'
   const planned = await differences(['--dry-run'])
   assert.equal(planned.filter(({ what }) => what.endsWith(configFile)).length, 3)
   assert.deepEqual(planned, await differences([]))
+})
+
+test('all.ts sets up the load balancers before a migration sends the clients there', async () => {
+  const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }'])
+  await w.run([install, unit, datadir, startCluster], ['--plaintext'], { ...w.demo, loadBalancers: [] })
+  let isServing: boolean | undefined
+  w.onAsked(() => {
+    if (/Do all clients use https/.test(w.asked.at(-1)!))
+      isServing = w.machines.get(w.demo.loadBalancers[0]!.machine)!.files.has(haproxyConfig)
+  })
+  await w.run(all)
+  assert.deepEqual([isServing, await w.run(all)], [true, 0])
 })
