@@ -36,6 +36,7 @@ import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { casNotLoaded } from './etcd/pki/trusted-cas.ts'
 import { endWatches, markOpenWatches, revoke } from './etcd/service/revoke.ts'
 import { finishRestore } from './tasks/13-client-access/after-restore.ts'
+import { wouldGiveHostAUser } from './tasks/13-client-access/host-users.ts'
 import {
   describeClients,
   detectClients,
@@ -103,6 +104,7 @@ export default runbook(
         state: 'revoked certificates stay revoked, and no permission was changed',
         next: ['find the cause, then run the same command again:', runbookCommand('status')],
       })
+    await run.checkRealRun('Check that no host has the name of a user', await wouldGiveHostAUser(run, member))
     const isRestored = Boolean(await restoredAccess(cluster))
     await updateUsers(run, member, { isRestored, agreed: removed })
 
@@ -143,7 +145,7 @@ async function requireEndpoints({ cluster, isIncluded, report }: Run) {
   await report(pendingLoadBalancers(cluster))
 }
 
-async function enableAuth(run: Run<'clients-updated'>, member: Host) {
+async function enableAuth(run: Run<'clients-updated' | 'revoke-unlisted'>, member: Host) {
   const { cluster, options, agree, change, report } = run
   const lockout = () => wouldBeLockedOut(member, options.own.has('clients-updated'))
   const [{ clients, unread }, connected] = await Promise.all([
@@ -176,7 +178,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   await markOpenWatches(run, member)
   await change('Switch authentication on', [member], async () => {
     // A question may have been open for hours.
-    await recheck(cluster, () => [missingUsers(member), lockout()])
+    await recheck(cluster, () => [missingUsers(member), wouldGiveHostAUser(run, member), lockout()])
     await member.change`
       ${await recreateUsers(member)}
       etcdctl auth enable`

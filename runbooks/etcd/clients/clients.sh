@@ -11,16 +11,18 @@ all_newer_than_3_4() { # fails if a member does not answer
 }
 
 # `auth status` is a raft entry, and etcd 3.4 crashes on it, also during an upgrade. A read with a certificate that has
-# no user shows the state too.
+# no user shows the state too. An adopted certificate can have a user, so a login that must fail follows.
 auth_state() { # CERTIFICATE KEY: prints `on`, `off`, or etcdctl's error
   case $(all_newer_than_3_4 && etcdctl auth status 2>/dev/null) in
     'Authentication Status: true'*) echo on ;;
     'Authentication Status: false'*) echo off ;;
     *)
       # The value of the key is discarded, because a client can choose it.
-      error=$({ etcdctl --cert="$1" --key="$2" get x --consistency=s >/dev/null; } 2>&1) && echo off && return
+      error=$({
+        etcdctl --cert="$1" --key="$2" get x --consistency=s && etcdctl --user='no such:user' get x --consistency=s
+      } 2>&1 >/dev/null) && echo off && return
       case $error in
-        *'permission denied'* | *'user name is empty'*) echo on ;;
+        *'permission denied'* | *'user name is empty'* | *'authentication failed'*) echo on ;;
         *) printf '%s\n' "$error" | last_lines 1 ;;
       esac
       ;;

@@ -78,7 +78,11 @@ export const prepareClients = async (
         ],
       })
     if (revoked.includes(file.certificates[0]?.serialNumber ?? ''))
-      throw usage(`${file.shown} is revoked`, { next: 'replace the file with a new certificate' })
+      throw usage(`${file.shown} is revoked`, {
+        state:
+          'this run revoked nothing. If you have just copied the certificate, the members still accept it',
+        next: 'replace the file with a new certificate for a new key, then run this again',
+      })
   }
   await prepareCertificates(cluster, options, prompts, { only: pairs })
   if (ca) loadCa(ca, new Date())

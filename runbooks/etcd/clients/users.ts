@@ -9,8 +9,9 @@ import { inspect, serving } from '../cluster/state.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { pair } from '../inventory/paths.ts'
 import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
-import { validClientCertificates } from '../pki/local-record.ts'
+import { localRecord, validClientCertificates } from '../pki/local-record.ts'
 import { ADMIN_USER } from '../pki/profiles.ts'
+import { usedPairs } from '../pki/provided.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { clientNames, type Permission } from './access.ts'
 import type { UsersAndRoles } from './rights.ts'
@@ -132,8 +133,14 @@ export const certificatesWithoutUser = async (member: Host) => {
   const [admins, { users }] = await Promise.all([adminUsers(member), readUsersAndRoles(member)])
   const known = [...admins, ...clientNames(cluster), ...users.keys()]
   const cas = certificatesIn(wantedCas(cluster, 'client'))
+  // After an adoption, the PKI directory has pki.from. The hosts need no user, and the listed clients get one.
+  const owned = [
+    ...usedPairs(cluster).map(({ file }) => file.certificates[0]?.serialNumber),
+    ...localRecord(cluster).map(({ serial }) => serial),
+  ]
   return validClientCertificates(cluster, cas).filter(
     // Each folder in access gets a user, also if its certificate has no common name.
-    ({ commonName = '', path }) => !path.startsWith('access/') && !known.includes(commonName),
+    ({ commonName = '', path, serial }) =>
+      !path.startsWith('access/') && !known.includes(commonName) && !owned.includes(serial),
   )
 }

@@ -9,8 +9,7 @@ import { CA_KINDS, hasProvidedCertificates } from '../pki/ca.ts'
 import { inspectCertificate } from '../pki/certificate.ts'
 import { installedCertificates } from '../pki/host-certificates.ts'
 import { clientCertificates, localRecord, mergeRecords, REVOKED, type Recorded } from '../pki/local-record.ts'
-import { needOfClient } from '../pki/profiles.ts'
-import { clientPair, readProvidedCertificates } from '../pki/provided.ts'
+import { usedPairs } from '../pki/provided.ts'
 import { readCrls } from '../pki/revocation.ts'
 import { readSerialRecord, recordOn, serialsOf } from '../pki/serial-record.ts'
 
@@ -50,12 +49,6 @@ const mayReturn = (state: ClusterState, gone: { name: string }[]): string[] => {
   ].map(({ name }) => name)
 }
 
-/** The files of `pki.from` that the inventory needs. */
-const providedFiles = (state: ClusterState) => [
-  ...(attempt(() => readProvidedCertificates(state)?.pairs) ?? []),
-  ...clientNames(state).flatMap(name => attempt(() => clientPair(state, needOfClient(name))) ?? []),
-]
-
 /**
  * The recorded certificates whose owner the inventory no longer has, and those that the operator has revoked.
  * It also works with an old or missing PKI directory, from the records of the members.
@@ -87,11 +80,11 @@ export const unownedCertificates = async (
     )
   }
 
-  const files = providedFiles(state).map(({ file }) => file)
+  const files = usedPairs(state).map(({ file }) => file)
   const current = record.filter(one => !one.isRetired && (one.kind === 'client' || away.includes(one.name)))
   const useOf = ({ kind, serial }: Recorded): string | undefined => {
-    const file = files.find(({ certificates }) => certificates[0]?.serialNumber === serial)
-    if (file) return file.shown
+    const copies = files.filter(({ certificates }) => certificates[0]?.serialNumber === serial)
+    if (copies.length) return [...new Set(copies.map(({ shown }) => shown))].join(', ')
     for (const { host, installed } of machines) {
       // The run replaces a pair that it retires.
       if (retired.includes(serial) && gone.some(({ name }) => name === host.name)) continue

@@ -10,6 +10,7 @@ import {
 } from '../../../lib/errors/problem.ts'
 import { type Cluster, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { listedFew, names } from '../../../lib/util/text.ts'
+import { hasNameOfUser, installedNames } from '../clients/host-users.ts'
 import { restoredAccess } from '../clients/restored.ts'
 import { excessRights } from '../clients/rights.ts'
 import {
@@ -160,10 +161,11 @@ const memberWithAuth = async (state: ClusterState) => {
 const readUsers = async (state: ClusterState) => {
   const member = await memberWithAuth(state)
   if (!member) return
-  const [unlisted, admins, found] = await Promise.all([
+  const [unlisted, admins, found, installed] = await Promise.all([
     unlistedUsers(member),
     adminUsers(member),
     readUsersAndRoles(member),
+    installedNames(state),
   ])
   const excess = Object.entries(state.access ?? {}).flatMap(([name, access]) => {
     const rights = admins.includes(name) ? [] : excessRights(name, access, found)
@@ -174,7 +176,10 @@ const readUsers = async (state: ClusterState) => {
       ['if your inventory is current, take them away:', CLIENT_ACCESS],
     )
   })
-  return { unlisted, excess }
+  const named = await hasNameOfUser(installed, [...found.users.keys()])
+  const hostIsUser =
+    named && problem('host-is-user', `${named.message}: ${named.details.because}`, named.details.next)
+  return { unlisted, excess, hostIsUser }
 }
 
 /** A run was killed, or left out a member, before the connections were closed. */
@@ -218,7 +223,7 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     unread.push(new Problem(error.exit, error.message, { ...error.details, kind: 'credentials-unknown' }))
     return undefined
   }
-  const [certificates = [], { unlisted: users = [], excess = [] } = {}, watches, restored] =
+  const [certificates = [], { unlisted: users = [], excess = [], hostIsUser } = {}, watches, restored] =
     await Promise.all([
       unownedCertificates(state).catch(unknown),
       readUsers(state).catch(unknown),
@@ -230,6 +235,7 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     certificates.some(({ kind, name }) => kind === 'client' && name === user)
   return [
     restored,
+    hostIsUser,
     certificates.length > 0 && ignoredCrl(state),
     ...formerHosts(accepted),
     ...removedClients(accepted, users.filter(wasClient)),

@@ -11,7 +11,7 @@ import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import { CA_KINDS, type CaKind, hasProvidedCertificates } from './ca.ts'
 import { certificatesIn, covers, san, sanValue } from './certificate.ts'
 import type { KeyFile } from './keys.ts'
-import { type Need, namesOf, needsOf, type Use } from './profiles.ts'
+import { type Need, namesOf, needOfClient, needsOf, type Use } from './profiles.ts'
 
 /** A file in `pki.from` with certificates, a key, or both. */
 export type ProvidedFile = KeyFile & {
@@ -57,6 +57,14 @@ export const clientPair = (cluster: ClusterSpec, need: Need): Pair => {
   if (pair instanceof Problem) throw pair
   return pair
 }
+
+/** The pairs in `pki.from` of the hosts and of the clients under `access`, as far as they can be read. */
+export const usedPairs = (cluster: ClusterSpec): Pair[] => [
+  ...(attempt(() => readProvidedCertificates(cluster)?.pairs) ?? []),
+  ...Object.keys(cluster.access ?? {}).flatMap(
+    name => attempt(() => clientPair(cluster, needOfClient(name))) ?? [],
+  ),
+]
 
 const read = (cluster: ClusterSpec, directory: string): Provided => {
   const shown = shownPath(cluster, directory)

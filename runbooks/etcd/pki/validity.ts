@@ -208,10 +208,11 @@ const purposeFault = (leaf: X509Certificate, purposes: Purpose[]): Fault | undef
 const nameFault = (leaf: X509Certificate, sans: string[]): Fault | undefined => {
   const missing = sans.filter(san => !covers(leaf, san))
   if (!missing.length) return
+  const all = [...new Set([...sans, ...inspectCertificate(String(leaf))!.sans])]
   return {
     what: `does not cover ${missing.map(sanValue).join(', ')}`,
     because: 'clients and peers verify these names. The common name does not count',
-    next: `reissue it with all of these as subject alternative names: ${sans.map(sanValue).join(' ')}`,
+    next: `reissue it with all of these as subject alternative names: ${all.map(sanValue).join(' ')}`,
   }
 }
 

@@ -39,6 +39,14 @@ test('no value of a key decides whether authentication is on', async t => {
   }
 })
 
+test('a server certificate that has a user does not hide that authentication is on', async t => {
+  const etcdctl = `case $* in
+    *--cluster*) ${versions('3.4.23')} ;;
+    *--user=*) echo 'Error: etcdserver: authentication failed, invalid user ID or password' >&2; false ;;
+  esac`
+  assert.equal(await printed(t, ['auth_state', 'tls.crt', 'tls.key'], etcdctl), 'on')
+})
+
 test('no name of a user hides that user, or the roles of another user', async t => {
   const users = [' hidden', 'a\nb', 'team', 'team {"roles":[]}']
   const output = await printed(

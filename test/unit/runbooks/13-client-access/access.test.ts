@@ -137,6 +137,7 @@ test('an admin certificate without an etcd user is refused', async () => {
   const from = join(demo.inventory.directory, 'from')
   mkdirSync(from)
   writeFileSync(join(from, 'admin.pem'), certificate)
+  writeFileSync(join(from, 'etcd1.pem'), await issueFor('etcd1'))
   const checkAdmin = () => w.run(pki, ['--dry-run'], { ...demo, pki: { ...demo.pki, from } })
   await checkAdmin()
   await w.run(access)

@@ -1,0 +1,33 @@
+import { refused } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { clientNames } from '../../etcd/clients/access.ts'
+import { hasNameOfUser, installedNames, providedNames } from '../../etcd/clients/host-users.ts'
+import { adminUsers, isAuthEnabled, readUsersAndRoles, wantsAuth } from '../../etcd/clients/users.ts'
+import { usersWithoutOwner } from './user-resources.ts'
+
+/**
+ * A new user, or the switch to authentication, would give rights to the certificate of a host.
+ * A user that has those rights already is left to status, so that revocations and new passwords still work.
+ */
+export async function wouldGiveHostAUser(
+  { cluster, options, isIncluded }: Run<'revoke-unlisted'>,
+  member: Host,
+) {
+  const isOn = (await isAuthEnabled(member)) !== false
+  if (!isOn && (isIncluded || !wantsAuth(cluster))) return false
+  const [admins, { users }, installed] = await Promise.all([
+    adminUsers(member),
+    readUsersAndRoles(member),
+    installedNames(cluster),
+  ])
+  const managed = [...admins, ...clientNames(cluster)]
+  // A dry run has not deleted the unlisted users.
+  const unlisted = options.own.has('revoke-unlisted') ? [] : await usersWithoutOwner(member)
+  const gaining = isOn
+    ? managed.filter(name => !users.has(name))
+    : [...managed, ...cluster.unmanagedUsers, ...unlisted]
+  const problem = await hasNameOfUser([...installed, ...providedNames(cluster)], gaining)
+  const state = `revoked certificates stay revoked. ${isOn ? 'No user was added' : 'Authentication stays off'}`
+  return problem ? refused(problem.message, { ...problem.details, state }) : false
+}
