@@ -169,8 +169,8 @@ clusters:
       #passphraseFile: passphrases
       # Whether the client CA is in the system trust store of the hosts, for tools such as curl.
       trustStore: false
-      # Whether members reject a client that impersonates a member, if clients and peers share a CA.
-      # Set it to false to keep the behaviour of an adopted cluster.
+      # Whether members reject a client that impersonates a member, if the peer CA signs or has
+      # signed for clients. Set it to false only for an adoption or a move.
       guardPeers: true
       # Organization in the subject of issued certificates. Default: none.
       #organization: Example Ltd

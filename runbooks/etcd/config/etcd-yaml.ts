@@ -38,6 +38,10 @@ const schemes = (urls = ''): string => [...new Set(urls.match(/\b\w+(?=:\/\/)/g)
 export const hasTls = (flags: Flags, prefix: '' | 'peer-'): boolean =>
   ['cert-file', 'key-file', 'trusted-ca-file'].every(key => flags[`${prefix}${key}`])
 
+/** Whether the peer port accepts only certificates with certain names. */
+export const hasAllowedPeerNames = (flags: Flags = {}): boolean =>
+  Boolean(flags['peer-cert-allowed-cn'] || flags['peer-cert-allowed-hostname'])
+
 /** Undefined if the settings match no phase. */
 export const tlsPhaseOf = (flags: Flags | undefined): TlsPhase | undefined => {
   if (!flags) return undefined

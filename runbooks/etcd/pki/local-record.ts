@@ -128,6 +128,10 @@ export const validClientCertificates = (cluster: Pick<ClusterSpec, 'pki'>, cas: 
       !isRevoked && notAfter > new Date() && issuerAmong(certificatesIn(pem)[0]!, cas),
   )
 
+/** The record in the PKI directory, without the certificates of its folders. */
+export const recordFile = ({ pki }: Pick<ClusterSpec, 'pki'>): Recorded[] =>
+  parseRecord(textOf(join(pki.directory, LOCAL_RECORD)))
+
 /** The record in the PKI directory, merged with the client folders and the revoked certificates there. */
 export const localRecord = (cluster: Pick<ClusterSpec, 'pki'>): Recorded[] => {
   const certificates = clientCertificates(cluster)
@@ -136,9 +140,10 @@ export const localRecord = (cluster: Pick<ClusterSpec, 'pki'>): Recorded[] => {
     return name ? { kind: 'client', name, serial } : []
   })
   const revoked = certificates.filter(({ isRevoked }) => isRevoked).map(({ serial }) => serial)
-  return mergeRecords([...parseRecord(textOf(join(cluster.pki.directory, LOCAL_RECORD))), ...clients]).map(
-    one => ({ ...one, isRetired: one.isRetired || revoked.includes(one.serial) }),
-  )
+  return mergeRecords([...recordFile(cluster), ...clients]).map(one => ({
+    ...one,
+    isRetired: one.isRetired || revoked.includes(one.serial),
+  }))
 }
 
 /** Replaces the record in the PKI directory, if it differs. */

@@ -1,4 +1,4 @@
-import { type Advice, runbookCommand } from '../../../../lib/errors/problem.ts'
+import { runbookCommand } from '../../../../lib/errors/problem.ts'
 import { difference } from '../../../../lib/resources/files.ts'
 import type { File } from '../../../../lib/ssh/batch.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
@@ -7,7 +7,6 @@ import type { Member } from '../../cluster/state.ts'
 import type { ClusterSpec, HostSpec } from '../../inventory/cluster.ts'
 import * as paths from '../../inventory/paths.ts'
 import { type Findings, warn } from '../finding.ts'
-import type { HostCertificates } from './certificates.ts'
 
 // The items about etcd in the CIS Kubernetes Benchmark v1.12. The unit and the settings file replace the pod manifest.
 
@@ -74,7 +73,7 @@ export function* insecureFiles({ host, files }: { host: Host; files: Files }): F
 }
 
 /** Section 2: both ports must require certificates. A member without any TLS has the finding `plain-http` instead. */
-export function* insecurePorts({ host, certificates }: HostCertificates<Member>): Findings {
+export function* insecurePorts({ host }: { host: Member }): Findings {
   const { settings } = host
   if (!settings || host.tlsPhase === 'plain') return
   if (!Object.keys(settings).length) {
@@ -82,8 +81,8 @@ export function* insecurePorts({ host, certificates }: HostCertificates<Member>)
     yield warn('unknown-settings', message, runbookCommand('04-cluster', '--dry-run'))
     return
   }
-  const violation = (item: string, what: string, next: Advice = runbookCommand('04-cluster')) =>
-    warn(`cis-${item}`, `etcd on ${host.name} ${what} (CIS ${item})`, next)
+  const violation = (item: string, what: string) =>
+    warn(`cis-${item}`, `etcd on ${host.name} ${what} (CIS ${item})`, runbookCommand('04-cluster'))
   const isOn = (key: string) => settings[key] === 'true'
 
   if (!settings['cert-file'] || !settings['key-file']) yield violation('2.1', 'has no server certificate')
@@ -93,11 +92,4 @@ export function* insecurePorts({ host, certificates }: HostCertificates<Member>)
     yield violation('2.4', 'has no peer certificate')
   if (!isOn('peer-client-cert-auth')) yield violation('2.5', 'accepts peers without a certificate')
   if (isOn('peer-auto-tls')) yield violation('2.6', 'uses a self-signed peer certificate')
-
-  const ca = (kind: string) => certificates.find(({ name }) => name === `${kind} CA`)?.pem
-  const isGuarded = settings['peer-cert-allowed-cn'] || settings['peer-cert-allowed-hostname']
-  if (!ca('peer') || ca('peer') !== ca('client') || isGuarded) return
-  const separate = 'give peers their own CA (docs/certificates.md), then remove pki.guardPeers'
-  const next = host.cluster.pki.guardPeers === false ? separate : undefined
-  yield violation('2.7', 'accepts every client as a peer, because both ports trust the same CA', next)
 }

@@ -56,7 +56,7 @@ export const pki = section({
   },
   guardPeers: {
     about:
-      'Whether members reject a client that impersonates a member, if clients and peers share a CA. Set it to false to keep the behaviour of an adopted cluster.',
+      'Whether members reject a client that impersonates a member, if the peer CA signs or has signed for clients. Set it to false only for an adoption or a move.',
     type: boolean,
     default: true,
   },

@@ -9,6 +9,7 @@ import {
   peerCaFile,
 } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
+import { authority } from '../../pki/fixtures.ts'
 import { config, demo, type Hosts, statusWith, TLS } from './fixture.ts'
 
 const violations = async (hosts: Hosts, spec = demo) =>
@@ -44,6 +45,8 @@ test('adminGroup may read the admin key', async () => {
   assert.deepEqual(await violations(SHARED_KEY, { ...demo, adminGroup: 'ops' }), [])
 })
 
+const [CA, PEER_CA] = (await Promise.all([authority(), authority()])).map(({ certificate }) => certificate)
+
 const CASES: [string, Hosts, string][] = [
   ['a stricter mode', withFile(pair('peer').key, { mode: '0400' }), ''],
   ['another group reads the admin key', SHARED_KEY, 'cis-1.1.21'],
@@ -53,9 +56,9 @@ const CASES: [string, Hosts, string][] = [
   ['auto-tls', withConfig(config(`${TLS}, auto-tls: true`)), 'cis-2.3'],
   ['no peer TLS', withConfig(config(TLS, '')), 'cis-2.4,cis-2.5'],
   ['no peer authentication', withConfig(config(TLS, NO_AUTH)), 'cis-2.5'],
-  ['one CA', withConfig(config(), 'CA'), 'cis-2.7'],
-  ['one CA with allowed-cn', withConfig(config(TLS, `${TLS}, allowed-cn: members`), 'CA'), ''],
-  ['two CAs', withConfig(config(), 'CA', 'peer CA'), ''],
+  ['one CA', withConfig(config(), CA), 'cis-2.7'],
+  ['one CA with allowed-cn', withConfig(config(TLS, `${TLS}, allowed-cn: members`), CA), ''],
+  ['two CAs', withConfig(config(), CA, PEER_CA), ''],
   ['plain http has its own finding', withConfig(config('', '').replaceAll('https', 'http')), ''],
 ]
 for (const [title, hosts, kinds] of CASES)
