@@ -14,7 +14,9 @@ export type Loss = {
 
 /** The parts of the types in ensure.ts that matter here. */
 type Change = { resource: string; losses?: Loss[]; refusalWithoutAdopt?: Problem }
-type Drift = { host: Host; changes: Change[] }
+/** The owner of a local file has only a name. */
+type Owner = Pick<Host, 'name'> & Partial<Pick<Host, 'wouldChange'>>
+type Drift = { host: Owner; changes: Change[] }
 
 const MOST_ITEMS = 20
 
@@ -22,8 +24,8 @@ const MOST_ITEMS = 20
 export const describeLoss = ({ effect, items }: Loss): string => `${effect} ${listedFew(items, MOST_ITEMS)}`
 
 /** Each file that --adopt replaces is a loss, also if its purpose is unknown. */
-const lossesIn = (host: Host, { resource, losses = [], refusalWithoutAdopt }: Change): Loss[] => {
-  if (losses.some(({ items }) => items.length) || !refusalWithoutAdopt || host.wouldChange(resource))
+const lossesIn = (host: Owner, { resource, losses = [], refusalWithoutAdopt }: Change): Loss[] => {
+  if (losses.some(({ items }) => items.length) || !refusalWithoutAdopt || host.wouldChange?.(resource))
     return losses
   const unit = /\/([^/]+\.(?:service|timer))$/.exec(resource)?.[1]
   const effect = unit

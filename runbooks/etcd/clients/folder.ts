@@ -108,10 +108,13 @@ export const hasOutdatedFile = (cluster: ClusterSpec, folder: ClientFolder): boo
   attempt(() => outdatedFile(folder, textsOf(cluster, folder))) !== undefined
 
 /** A step that creates, renews or repairs a client's folder. There is no step if the folder is up to date. */
-export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder: ClientFolder) => {
+export const ensureClientFolder = async ({ cluster, losses, changeLocally }: Run, folder: ClientFolder) => {
   const change = folderChange(cluster, folder)
   if (!change) return
   const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
+  await losses.confirm([
+    { host: { name: folder.user }, changes: [{ resource: what, losses: change.losses }] },
+  ])
   await changeLocally(`Write the folder of ${folder.user}`, change.work, {
     notes: [{ host: 'here', what, how: change.how }],
   })
@@ -136,7 +139,7 @@ export const folderChange = (cluster: ClusterSpec, folder: ClientFolder) => {
       // This records the new certificate, so it can be revoked even if its folder is deleted.
       writeLocalRecord(cluster, localRecord(cluster))
     }
-    return { how, work }
+    return { how, work, losses: source.losses?.(textOf(folder.certificate)) }
   }
 
   const reason = source.why(textOf(folder.certificate))

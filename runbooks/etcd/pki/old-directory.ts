@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
-import { relative } from 'node:path'
+import { relative, resolve } from 'node:path'
 import {
   type Advice,
   firstFailure,
@@ -13,9 +13,16 @@ import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../
 import { attempt } from '../../../lib/util/functions.ts'
 import { listed, listedFew, names } from '../../../lib/util/text.ts'
 import { hostsOf } from '../inventory/cluster.ts'
+import { isInDirectory } from '../inventory/paths.ts'
 import { CA_KINDS, type CaKind, caPaths, isExternalCa } from './ca.ts'
 import { hasNextCa, managedCas } from './ca-lifecycle.ts'
-import { certificatesIn, issuerAmong, nameOf, readableCertificates } from './certificate.ts'
+import {
+  certificatesIn,
+  inspectCertificate,
+  issuerAmong,
+  nameOf,
+  readableCertificates,
+} from './certificate.ts'
 import { installedCertificates } from './host-certificates.ts'
 import { asRetired, caEntry, localRecord, type Recorded } from './local-record.ts'
 import { readProvidedCertificates } from './provided.ts'
@@ -80,8 +87,14 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
   if (denied) return denied
   const { host, name, path, found, wanted, isForeign, unknown } = first
   const source = readProvidedCertificates(cluster)?.cas[kind]?.shown ?? caPaths(cluster, kind).certificate
+  const canFetch =
+    cluster.backup.elsewhere?.pki &&
+    isInDirectory(resolve(cluster.inventory.directory, source), cluster.pki.directory)
   const next = isExternalCa(cluster, kind)
-    ? `update the inventory and your CA files. To replace a CA, first make every client trust both. Then append ${path} of ${name} to ${source}, and run this again (docs/certificates.md, “Another CA”). For a renewed CA, see “When an issuer expires” there`
+    ? [
+        canFetch && FETCH_PKI,
+        `${canFetch ? 'Or update' : 'update'} the inventory and your CA files. To replace a CA, first make every client trust both. Then append ${path} of ${name} to ${source}, and run this again (docs/certificates.md, “Another CA”). For a renewed CA, see “When an issuer expires” there`,
+      ]
     : howToUpdate(cluster)
   const ca = nameOf(certificatesIn(unknown)[0]!.subject)
   if (!isForeign)
@@ -124,10 +137,28 @@ const signsWithOldCa = async (cluster: Cluster, kind: CaKind) => {
   return ahead.length > 0 && isBehind(cluster, `the new ${kind} CA already signs for ${names(ahead)}`)
 }
 
+/** With `pki.from` in the PKI directory, a renewal outdates that directory. Returns serial numbers. */
+const installedButNotProvided = async (cluster: Cluster): Promise<string[]> => {
+  const { from, directory } = cluster.pki
+  const provided = from && isInDirectory(from, directory) && readProvidedCertificates(cluster)
+  if (!provided) return []
+  const own = provided.files.map(({ certificates }) => certificates[0]?.serialNumber)
+  return (await onAll(hostsOf(cluster), installedCertificates))
+    .flatMap(pems => Object.values(pems))
+    .flatMap((pem = '') => inspectCertificate(pem)?.serial ?? [])
+    .filter(serial => !own.includes(serial))
+}
+
 /** What the members have recorded or revoked, and the PKI directory lacks. `on` is the member with that record. */
 export const missingEntries = async (cluster: Cluster): Promise<(Recorded & { on?: string })[]> => {
   const [local, cas, members] = [localRecord(cluster), currentCas(cluster), reachable(cluster.members)]
+  const [records, revoked, renewed] = await Promise.all([
+    onAll(members, recordOn),
+    revokedOnMembers(cluster),
+    installedButNotProvided(cluster),
+  ])
   const isMissing = ({ kind, name, serial, isRetired }: Recorded) => {
+    if (renewed.includes(serial) && !local.some(one => one.serial === serial)) return true
     const known = local.filter(one => one.kind === kind && one.name === name && (one.isRetired || !isRetired))
     if (kind === 'member' || known.some(one => one.serial === serial)) return false
     if (kind === 'ca') return isRetired && cas.some(ca => ca.serial === serial)
@@ -135,7 +166,6 @@ export const missingEntries = async (cluster: Cluster): Promise<(Recorded & { on
     // A renewal for a load balancer changes nothing that this directory needs.
     return !cluster.loadBalancers.some(host => host.name === name) && known.every(one => one.isRetired)
   }
-  const [records, revoked] = await Promise.all([onAll(members, recordOn), revokedOnMembers(cluster)])
   const recorded = records.flatMap((record, at) => record.map(one => ({ ...one, on: members[at]!.name })))
   const onlyInCrl = local.filter(({ serial }) => revoked.includes(serial)).map(asRetired)
   return [...recorded, ...onlyInCrl].filter(isMissing)

@@ -45,6 +45,9 @@ export const readProvidedCertificates = (cluster: ClusterSpec): Provided | undef
   return provided
 }
 
+/** After a fetch, `pki.from` can have other files. */
+export const forgetProvidedCertificates = ({ pki }: ClusterSpec): void => void cache.delete(pki)
+
 /** The pair in `pki.from` for this use. Undefined if these runbooks issue the certificate. */
 export const pairFor = (cluster: ClusterSpec, use: Use, member?: HostSpec): Pair | undefined =>
   readProvidedCertificates(cluster)?.pairs.find(

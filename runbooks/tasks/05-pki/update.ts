@@ -1,10 +1,10 @@
-import type { Options } from '../../../lib/cli/options.ts'
 import { usage } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { pkiRepository } from '../../etcd/backup/restic/credentials.ts'
 import { checkPki } from '../../etcd/backup/restic/pki.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { localRecord, writeLocalRecord } from '../../etcd/pki/local-record.ts'
+import { lacksNamedFiles } from '../../etcd/pki/named-files.ts'
 import { describeEntries, missingEntries, outdatedPki } from '../../etcd/pki/old-directory.ts'
 import { readSerialRecord } from '../../etcd/pki/serial-record.ts'
 
@@ -13,8 +13,8 @@ type PkiRun = Run<'fetch' | 'accept-record'>
 export const isLocalUpdate = ({ options: { own } }: PkiRun) => own.has('fetch') || own.has('accept-record')
 
 /** @throws Problem exit 2 for --fetch without a repository */
-export const requireCopyToFetch = (cluster: ClusterSpec, { own }: Options<'fetch'>): void => {
-  if (own.has('fetch') && !pkiRepository(cluster))
+export const requireCopyToFetch = (cluster: ClusterSpec): void => {
+  if (!pkiRepository(cluster))
     throw usage(`--fetch needs backup.elsewhere.pki, which is not set for ${cluster.name}`, {
       next: 'get the current inventory, or copy pki/ from the machine that last changed this cluster',
     })
@@ -24,7 +24,8 @@ export const requireCopyToFetch = (cluster: ClusterSpec, { own }: Options<'fetch
 export async function updateLocalPki(run: PkiRun) {
   const { cluster, options, agree, changeLocally } = run
   run.suggest([])
-  if (options.own.has('fetch')) return checkPki(run, { replace: Boolean(await outdatedPki(cluster)) })
+  if (options.own.has('fetch'))
+    return checkPki(run, { replace: lacksNamedFiles(cluster) || Boolean(await outdatedPki(cluster)) })
 
   // No record can replace the key of a CA. A member that calls its certificate a client's would keep it from revocation.
   const ofMembers = new Set(

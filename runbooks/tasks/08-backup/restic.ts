@@ -1,9 +1,10 @@
 import { runbookCommand } from '../../../lib/errors/advice.ts'
-import { stopIf } from '../../../lib/errors/problem.ts'
+import { stopIf, warning } from '../../../lib/errors/problem.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { newestBackupOf } from '../../etcd/backup/manifest.ts'
+import { filesWithoutCopy } from '../../etcd/backup/restic/pki.ts'
 import { confirmNewRepository, createRepository, repositoryId } from '../../etcd/backup/restic/repository.ts'
 import {
   copyServiceResources,
@@ -15,6 +16,7 @@ import { backupTimeout, runService } from '../../etcd/backup/service.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { copyService } from '../../etcd/inventory/paths.ts'
+import { CA_KINDS, hasProvidedCertificates } from '../../etcd/pki/ca.ts'
 
 // backup.elsewhere. It installs templates/etcd-backup-copy.sh and its service.
 
@@ -23,6 +25,13 @@ export async function updateResticCopies(run: Run, members: Host[], savedOn?: Ho
   const { cluster, check, change, changeLocally, ensure } = run
   const { elsewhere } = cluster.backup
   if (!elsewhere) return removeCopyService(run)
+  await run.report(
+    filesWithoutCopy(cluster),
+    CA_KINDS.some(kind => hasProvidedCertificates(cluster, kind)) &&
+      warning('A restore on new addresses also needs new certificates from your CA, because of pki.from', {
+        next: 'keep that CA available off the hosts: see “Keep your own certificates” in docs/coming-from.md',
+      }),
+  )
   const verified = await hostsWhere(
     reachable(cluster.members),
     async member => (await lastCopyOf(member)) && !(await compare(member, credentialFiles(elsewhere))).length,

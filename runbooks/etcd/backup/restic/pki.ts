@@ -1,22 +1,28 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
+import { EXIT } from '../../../../lib/errors/exit-codes.ts'
 import {
   type Advice,
   failed,
   notice,
-  type Problem,
+  Problem,
   refused,
   runbookCommand,
   toProblem,
+  warning,
 } from '../../../../lib/errors/problem.ts'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import { backupPath, replaceFile, sync, textOf } from '../../../../lib/resources/local-files.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
+import { listed } from '../../../../lib/util/text.ts'
 import { makeUntracked } from '../../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
+import { isInDirectory } from '../../inventory/paths.ts'
+import { lacksNamedFiles, namedFiles } from '../../pki/named-files.ts'
 import { FETCH_PKI, outdatedPki } from '../../pki/old-directory.ts'
+import { forgetProvidedCertificates } from '../../pki/provided.ts'
 import { pkiRepository, requireOwnPkiPassword } from './credentials.ts'
 import {
   confirmNewRepository,
@@ -59,6 +65,32 @@ const hasPkiToCopy = (cluster: ClusterSpec): boolean =>
 /** Whether a file or the password has changed since the last copy. It does not contact the repository. */
 export const isPkiCopyOutdated = (cluster: ClusterSpec): boolean =>
   hasPkiToCopy(cluster) && !lastRecord(cluster).startsWith(recordFor(cluster))
+
+/** A warning if a restore needs more than the inventory, `secrets/` and restic. */
+export const filesWithoutCopy = (cluster: ClusterSpec): Problem | undefined => {
+  const { inventory, pki, backup } = cluster
+  if (!backup.elsewhere) return
+  const copied = [join(inventory.directory, 'secrets'), ...(backup.elsewhere.pki ? [pki.directory] : [])]
+  const files = namedFiles(cluster).filter(path => !copied.some(directory => isInDirectory(path, directory)))
+  if (!files.length) return
+  const shown = listed(files.map(path => relative(inventory.directory, path)))
+  return warning(`A restore on new machines also needs ${shown}, of which restic has no copy`, {
+    next: 'move such files into secrets/, and correct their paths in the inventory. Then update your second copy of both',
+  })
+}
+
+/** Adds the fetch to the advice of an error about local files, if it can bring them. */
+export const withFetchAdvice = (cluster: ClusterSpec, error: unknown): unknown => {
+  if (!(error instanceof Problem) || error.exit !== EXIT.usage) return error
+  if (!pkiRepository(cluster) || !lacksNamedFiles(cluster)) return error
+  const next = [
+    'if a colleague or another clone has these files, fetch them from restic, and run this again:',
+    runbookCommand('05-pki', '--fetch'),
+    'Otherwise:',
+    error.details.next,
+  ]
+  return new Problem(error.exit, error.message, { ...error.details, next })
+}
 
 /** Downloads a copy next to the directory, and removes the download after `use`. */
 const withDownload = async <T>(
@@ -146,6 +178,7 @@ const restorePki = async (run: Run, replace: boolean): Promise<Advice> => {
     replaceFile(join(download, RECORD), `${recordFor(cluster, download)}${id}\n`, 0o600)
     if (hasFiles) renameSync(directory, old)
     renameSync(download, directory)
+    forgetProvidedCertificates(cluster)
   }
   await run.changeLocally(`Restore the CAs from their copy of ${newest.time.slice(0, 10)}`, () =>
     withDownload(cluster, newest.id, moveIn),

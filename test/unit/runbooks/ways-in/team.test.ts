@@ -1,0 +1,151 @@
+import assert from 'node:assert/strict'
+import { appendFileSync, cpSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { parseOptions } from '../../../../lib/cli/options.ts'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import type { Runbook } from '../../../../lib/steps/run.ts'
+import pki from '../../../../runbooks/05-pki.ts'
+import backup from '../../../../runbooks/08-backup.ts'
+import access from '../../../../runbooks/13-client-access.ts'
+import all from '../../../../runbooks/all.ts'
+import { backUpPki } from '../../../../runbooks/etcd/backup/restic/pki.ts'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
+import { authority } from '../../etcd/pki/fixtures.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { adopted, clone, daysAgo, reread, withRestic } from './fixture.ts'
+
+const prepared = (runbook: Runbook, demo: ClusterSpec, ...words: string[]) =>
+  prepare(runbook, reread(demo), parseOptions(words, runbook))
+
+/** An adopted cluster whose pki/ is in restic. */
+const shared = async () => {
+  const w = await adopted()
+  const a = withRestic(w.demo)
+  await w.run(pki, [], a)
+  const fetch = async (demo: ClusterSpec) => {
+    await prepared(pki, demo, '--fetch')
+    return w.run(pki, ['--fetch'], demo)
+  }
+  const served = () => w.on('etcd2').files.get(pair('server').certificate)!.text
+  return { w, a, fetch, served }
+}
+
+test('each run names the fetch if files in pki/ are missing or expired, and the fetch brings them', async () => {
+  const { w, a, fetch } = await shared()
+  const damages = [
+    ({ pki }: ClusterSpec) => rmSync(pki.directory, { recursive: true }),
+    ({ pki }: ClusterSpec) => rmSync(join(pki.from!, 'etcd3-key.pem')),
+    ({ pki }: ClusterSpec) => w.provide('etcd3', {}, { at: daysAgo(400), into: pki.from }),
+  ]
+  for (const damage of damages) {
+    const b = clone(a)
+    await damage(b)
+    for (const runbook of [pki, all]) {
+      const { exit, details }: Problem = await prepared(runbook, b).catch(error => error)
+      assert.equal(exit, 2)
+      assert.match(adviceText(details.next), /05-pki.ts --fetch/)
+    }
+    assert.equal(await fetch(b), 1)
+    await prepared(all, b)
+    assert.deepEqual([await w.run(pki, [], b), await fetch(b)], [0, 0])
+  }
+})
+
+test('the fetch brings a CA that the inventory names in pki/', async () => {
+  const { w, a, fetch } = await shared()
+  const at = ({ pki }: ClusterSpec) => ({
+    certificate: join(pki.directory, 'own.crt'),
+    key: join(pki.directory, 'own.key'),
+  })
+  cpSync(w.ca.files.certificate, at(a).certificate)
+  cpSync(w.ca.files.key, at(a).key)
+  const withCa = (demo: ClusterSpec) =>
+    reread(demo, { from: undefined, clientCa: at(demo), peerCa: at(demo) })
+  await w.run(pki, [], withCa(a))
+  const b = withCa(clone(a, { isNew: true }))
+  await assert.rejects(prepared(access, b), ({ details }: Problem) =>
+    /--fetch/.test(adviceText(details.next)),
+  )
+  await fetch(b)
+  assert.equal(await w.run(pki, [], b), 0)
+})
+
+test('a clone that lacks a renewal is refused, uploads nothing, and gets the new files with the fetch', async () => {
+  const { w, a, fetch, served } = await shared()
+  const b = clone(a)
+  await w.provide('etcd2', { commonName: 'member-etcd2' }, { at: daysAgo(1) })
+  await w.run(pki, [], a)
+  const renewed = served()
+  writeFileSync(join(b.pki.directory, 'notes'), '')
+  for (const runbook of [pki, (run => backUpPki(run)) as Runbook['script']])
+    await assert.rejects(w.run(runbook, ['--yes'], b), { exit: 5, message: /older than the cluster/ })
+  assert.equal(await fetch(b), 1)
+  assert.deepEqual([await w.run(pki, [], b), served()], [0, renewed])
+})
+
+test('a clone that lacks a new CA in pki.from is advised to fetch', async () => {
+  const { w, a, fetch } = await shared()
+  const b = clone(a)
+  appendFileSync(join(w.from, 'ca.pem'), (await authority('ecdsa-p256', daysAgo(1))).certificate)
+  await w.run(pki, [], a)
+  await assert.rejects(w.run(pki, [], b), ({ details }: Problem) => /--fetch/.test(adviceText(details.next)))
+  await fetch(b)
+  assert.equal(await w.run(pki, [], b), 0)
+})
+
+test('a run asks before an older file replaces a certificate of a host or of a client, also from outside of pki/', async () => {
+  const w = await adopted()
+  const [current, old] = [join(temporaryFolder(), 'current'), join(temporaryFolder(), 'old')]
+  Object.assign(w.demo, {
+    authentication: false,
+    access: { app: { write: ['/app/'], read: [], all: false } },
+  })
+  await w.provide('app', { commonName: 'app' })
+  await w.run(access)
+  cpSync(w.from, old, { recursive: true })
+  for (const name of ['etcd2', 'app']) await w.provide(name, { commonName: name }, { at: daysAgo(1) })
+  cpSync(w.from, current, { recursive: true })
+  await w.run(pki, [], reread(w.demo, { from: current }))
+  assert.deepEqual(w.asked, [])
+
+  await w.run(pki, [], reread(w.demo, { from: old }))
+  assert.deepEqual(
+    w.asked.map(question => /a certificate that is newer than .*\/(\w+).pem/.exec(question)?.[1]),
+    ['etcd2', 'app'],
+  )
+})
+
+test('08-backup names the files that a restore needs next to the inventory and secrets/', async () => {
+  const w = await adopted()
+  const { directory } = w.demo.inventory
+  const warningsOf = async (demo: ClusterSpec) => {
+    await w.run(backup, ['--dry-run'], demo)
+    return w.printed().match(/A restore on [^"]*/g) ?? []
+  }
+  const withCaIn = (folder: string) => {
+    const files = { certificate: join(directory, folder, 'ca.crt'), key: join(directory, folder, 'ca.key') }
+    for (const file of ['certificate', 'key'] as const) cpSync(w.ca.files[file], files[file])
+    return reread(withRestic(w.demo), { from: undefined, clientCa: files, peerCa: files })
+  }
+  assert.match(
+    String(await warningsOf(withRestic(w.demo))),
+    /^A restore on new addresses also needs new certificates/,
+  )
+  assert.match(
+    String(await warningsOf(withCaIn('.'))),
+    /also needs ca.crt and ca.key, of which restic has no copy/,
+  )
+  for (const folder of ['secrets', 'pki/demo']) assert.deepEqual(await warningsOf(withCaIn(folder)), [])
+})
+
+test('on new machines, a run asks before a new CA locks out the clients of the former CA', async () => {
+  const w = await adopted()
+  for (const { name } of w.demo.members) w.wipe(name)
+  await w.run(pki, [], reread(w.demo, { from: undefined }))
+  assert.match(w.printed(), /all of its clients are locked out/)
+  assert.match(w.asked[0]!, /Create a new client CA\?$/)
+})
