@@ -150,6 +150,10 @@ export const ROWS: Row[] = [
       'A cluster that was built by hand from the headers of the scripts is taken over, with its data and its CAs',
       'all',
     ],
+    9: [
+      'An [adopted or moved cluster](../../docs/coming-from.md#bring-the-cluster-to-the-production-setup) reaches the production setup, and is rebuilt from `hosts.yaml` and `secrets/`',
+      '16-move, 17-adopt, docs',
+    ],
   }),
 ]
 

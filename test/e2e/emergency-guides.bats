@@ -77,17 +77,15 @@ is_refused() {
 
   step 1
   [ -z "$(git status --porcelain pki)" ]
-  for client in billing reports; do cp pki/main/both-client.crt "$CLIENTS/$client/ca.crt"; done
+  for client in billing reports; do cp pki/main/client-ca.crt "$CLIENTS/$client/ca.crt"; done
   restart_all_clients
-  page_commands docs/certificates.md 'Replace lost CA keys' 3 | sed 's|^|    |; s|pki/demo|pki/main|g' >>hosts.yaml
-  step 4 <"$CLIENTS/reports/password"
+  step 3 <"$CLIENTS/reports/password"
+  step 4
   step 5
-  step 6
   clients_write
   default_client_works
   restart_all_clients pki/main/access
-  edit 's/both-/new-/'
-  step 7
+  step 6
   clients_write
   default_client_works
   hand_out_folders

@@ -12,11 +12,14 @@ load clients/folder-writers.bash
 load clients/default-client.bash
 load cluster/production.bash
 
-setup_file() {
+setup_file() { life_cycle_lab "e2e-production-$(firewall_tool)"; }
+
+# life_cycle_lab NAME
+life_cycle_lab() {
   export TO=${ETCD_RUNBOOKS_ETCD:-3.5.16}
   FROM=$(minor_before "$TO") || FROM=$TO
   export FROM
-  example_lab "e2e-production-$(firewall_tool)" --etcd "$FROM" --members 12 --lbs 6
+  example_lab "$1" --etcd "$FROM" --members 12 --lbs 6
 }
 
 teardown_file() { remove_example; }
@@ -146,15 +149,7 @@ id_of() { admin member list | awk -F', ' -v name="$1" '$3 == name { print $1 }';
 }
 
 @test "H6: hosts.yaml and secrets/ are enough to rebuild everything from restic" {
-  before=$(now)
-  newest=$(answered 08-backup --now | grep -o 'main-etcd.*\.db')
-  # shellcheck disable=SC2046 # numbers
-  destroy $(listed etcd) $(listed lb)
-  rm -r pki backups monitoring
-  for place in etcd2:20 etcd3:21 etcd5:22 lb1:104 lb2:105; do give "${place%:*}" "${place#*:}"; done
-  # After the restores above, status may leave the choice between their cluster IDs to the operator.
-  advised "09-restore --snapshot \\(latest\\|$newest\\)"
-  accept_loss_since "$before"
+  rebuild_on etcd2:20 etcd3:21 etcd5:22 lb1:104 lb2:105
   holds
 }
 

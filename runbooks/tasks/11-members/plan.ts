@@ -24,9 +24,9 @@ const NONE = '–'
 export const AFTER_MOVE = [
   'stop the old etcd, which would otherwise restart for ever. With kubeadm, run this on each control plane node:',
   command`mv /etc/kubernetes/manifests/etcd.yaml /root/`,
-  'The old machines keep their data. If they used TLS, they also keep their access. To end it, follow “Replace your own CA” in docs/certificates.md.',
   'Remove pki.guardPeers: false from the inventory, and set the firewall that you want. Then:',
   runbookCommand('all'),
+  'The old machines keep their data. If they used TLS, they also keep their access. To end it, follow “Bring the cluster to the production setup” in docs/coming-from.md.',
 ]
 
 /** Shows what 11-members will do to each member. `leaving`: the hosts outside the inventory. */

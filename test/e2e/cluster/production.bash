@@ -23,9 +23,13 @@ remove_example() {
 # For setup and teardown: each test runs in the operator's directory, unless an earlier test has failed.
 continue_example() {
   [ ! -e "$BATS_FILE_TMPDIR/failed" ] || skip 'an earlier step failed'
+  [ ! -e "$CLIENTS/endpoint" ] || ENDPOINT=$(<"$CLIENTS/endpoint")
   cd "${INVENTORY%/*}" || return
 }
 note_failure() { [ "${BATS_TEST_COMPLETED-}" ] || touch "$BATS_FILE_TMPDIR/failed"; }
+
+# connect_to URL: for the clients that start from now on, also in later tests
+connect_to() { ENDPOINT=$1 && echo "$1" >"$CLIENTS/endpoint"; }
 
 # at MACHINE COMMAND…: runs as root
 at() {
@@ -35,9 +39,9 @@ at() {
 }
 
 # machine_of NAME: of a host in the inventory
-machine_of() { address "$1" | cut -d. -f4; }
+machine_of() { listed "$1"; }
 # listed KIND: the machines of the inventory's hosts whose name starts like this
-listed() { awk -v kind="^$1[0-9]+:" '$1 ~ kind { sub(/.*\./, ""); print }' "$INVENTORY"; }
+listed() { sed -nE "s/^ +$1[0-9]*: [^0-9]*([0-9]+\.){3}([0-9]+).*/\2/p" "$INVENTORY"; }
 first_member() { listed etcd | head -n 1; }
 admin() { at "$(first_member)" /opt/etcd/bin/etcdctls "$@"; }
 
@@ -70,12 +74,15 @@ start_stranger() {
 
 # The lab has other addresses, ssh keys and releases, and no room for a database of some GB.
 adapt_example() {
-  edit "s,10.0.1.0/24,$NET.1,; s/10.0.0.20/$NET.200/; s/10.0.0.2\([12]\)/$NET.10\1/; s/10.0.0.31/$NET.$STORE/; s/10\.0\.0\./$NET./
-    /^    ssh:/a\\      identityFile: $LAB_KEYS/id_ed25519\\n      knownHostsFile: $LAB_KEYS/known_hosts
+  use_lab_addresses
+  edit "/^    ssh:/a\\      identityFile: $LAB_KEYS/id_ed25519\\n      knownHostsFile: $LAB_KEYS/known_hosts
     /^    etcd:/a\\      sha256: {}\\n      config: { quota-backend-bytes: 50000000 }
     /^    etcd:/i\\    install: { from: mirror, url: 'http://$NET.1:8000/etcd' }
     s/tool: nftables/tool: $(firewall_tool)/"
   use_lab_release
+}
+use_lab_addresses() {
+  edit "s,10.0.1.0/24,$NET.1,; s/10.0.0.20/$NET.200/; s/10.0.0.2\([12]\)/$NET.10\1/; s/10.0.0.31/$NET.$STORE/; s/10\.0\.0\./$NET./"
 }
 use_lab_release() {
   local lab_inventory=$ROOT/test/lab/$LAB.hosts.yaml
@@ -115,13 +122,18 @@ set_up_example() {
   page_step 1
   adapt_example
   [ -z "${1-}" ] || echo "    $1" >>"$INVENTORY"
+  create_repositories
+  for step in 3 4 5 6; do page_step $step; done
+  at 11 cat /opt/etcd/bin/etcdctl | install /dev/stdin "$CLIENTS/etcdctl"
+  restart_all_clients pki/main/access
+}
+
+# Step 2 of docs/production.md.
+create_repositories() {
   page_step 2
   for user in restic restic-pki; do
     at "$STORE" sh -c "useradd -m -p '*' $user && mkdir ~$user/.ssh && cat >~$user/.ssh/authorized_keys" <"secrets/${user/restic/sftp}.pub"
   done
-  for step in 3 4 5 6; do page_step $step; done
-  at 11 cat /opt/etcd/bin/etcdctl | install /dev/stdin "$CLIENTS/etcdctl"
-  restart_all_clients pki/main/access
 }
 
 # The runbook commands in the standard input, as a name and flags.
@@ -190,12 +202,44 @@ accept_loss_since() {
   restart_all_clients
 }
 
-clients_write() { eventually 30 both_wrote_since "$(now)"; }
+clients_write() { eventually 30 both_wrote_since "$(now)" || { tail "$CLIENTS/log" "$CLIENTS/acknowledged" && false; }; }
+
+# rebuild_on NAME:MACHINE…: all hosts and all local files are lost, except for hosts.yaml and secrets/
+rebuild_on() {
+  local before newest place
+  before=$(now)
+  newest=$(answered 08-backup --now | grep -o 'main-etcd.*\.db')
+  # shellcheck disable=SC2046 # numbers
+  destroy $(listed etcd) $(listed lb)
+  rm -r pki backups monitoring
+  for place; do give "${place%:*}" "${place#*:}"; done
+  # After earlier restores, status may leave the choice between their cluster IDs to the operator.
+  advised "09-restore --snapshot \\(latest\\|$newest\\)"
+  accept_loss_since "$before"
+}
+
+# without_password ACCEPT_HEADER: prints what each member answers to the client reports. The firewall allows this machine.
+without_password() {
+  local machine
+  for machine in $(listed etcd); do
+    (cd "$CLIENTS/reports" && ENDPOINT=https://$NET.$machine:2379 gateway kv/range -H "Accept:$1" -d '{"key":"eA=="}')
+    echo
+  done
+}
+
+# Without an Accept header, etcd's gateway logs in with the member's server certificate.
+gateway_needs_password() {
+  local answers
+  answers=$(without_password '*/*' && without_password '')
+  echo "$answers"
+  [ "$(grep -cE 'permission denied|user name is empty' <<<"$answers")" = $((2 * $(listed etcd | wc -l))) ]
+}
 
 # What must hold after each step.
 holds() {
   clients_write
   default_client_works
+  gateway_needs_password
   run -0 runbook status
   [[ $output == *'Healthy: '* ]]
   run -0 runbook all --dry-run

@@ -34,16 +34,17 @@ also_known_as() { sed -i "s/^$(address "$1") /$2,&/" "$LAB_KEYS/known_hosts"; }
 # list SCHEME [PREFIX]: initial-cluster
 list() { joined "${2-etcd}NUMBER=$1://ADDRESS:2380"; }
 
-# issue NAME CN SANS [USAGES]: writes NAME.pem and NAME-key.pem, with RSA in PKCS #1 as cfssl does. Empty SANS or USAGES
+# issue NAME CN|/SUBJECT SANS [USAGES]: writes NAME.pem and NAME-key.pem, with RSA in PKCS #1 as cfssl does. Empty SANS or USAGES
 # leave out that extension. $CA names the CA, which the first call creates
 issue() {
-  local ca=$THEIRS/${CA-ca} usages=${4-serverAuth,clientAuth} new=(openssl req -x509 -days 3650)
+  local ca=$THEIRS/${CA-ca} usages=${4-serverAuth,clientAuth} new=(openssl req -x509 -days 3650) subject=$2
+  [[ $2 == /* ]] || subject=/CN=$2
   [ -e "$ca.pem" ] || {
     openssl genrsa -traditional -out "$ca-key.pem" 2048
     "${new[@]}" -subj "/CN=etcd ${CA-CA}" -key "$ca-key.pem" -out "$ca.pem"
   }
   openssl genrsa -traditional -out "$THEIRS/$1-key.pem" 2048
-  "${new[@]}" -config /dev/null -CA "$ca.pem" -CAkey "$ca-key.pem" -subj "/CN=$2" -key "$THEIRS/$1-key.pem" \
+  "${new[@]}" -config /dev/null -CA "$ca.pem" -CAkey "$ca-key.pem" -subj "$subject" -key "$THEIRS/$1-key.pem" \
     -addext subjectKeyIdentifier=hash ${3:+-addext "subjectAltName=$3"} ${usages:+-addext "extendedKeyUsage=$usages"} \
     -out "$THEIRS/$1.pem"
 }
