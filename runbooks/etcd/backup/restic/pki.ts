@@ -15,11 +15,13 @@ import { sha256 } from '../../../../lib/resources/files.ts'
 import { backupPath, replaceFile, sync, textOf } from '../../../../lib/resources/local-files.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
+import { attempt } from '../../../../lib/util/functions.ts'
 import { listed } from '../../../../lib/util/text.ts'
 import { makeUntracked } from '../../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import { isInDirectory } from '../../inventory/paths.ts'
+import { revokedLocally } from '../../pki/local-record.ts'
 import { lacksNamedFiles, namedFiles } from '../../pki/named-files.ts'
 import { FETCH_PKI, outdatedPki } from '../../pki/old-directory.ts'
 import { forgetProvidedCertificates } from '../../pki/provided.ts'
@@ -149,6 +151,25 @@ export const backUpPki = async (run: Run, { alsoIfLostInRestic = false } = {}): 
   await run.changeLocally('Copy the CAs to restic, and read them back', copy)
 }
 
+/** Whether the directory was edited since its last copy or fetch. */
+const isEdited = (cluster: ClusterSpec): boolean => {
+  const { directory } = cluster.pki
+  if (!isPkiCopyOutdated(cluster)) return false
+  if (lastRecord(cluster).startsWith(`${pkiRepository(cluster)!.repository} `)) return true
+  // The record of another repository cannot be compared. Only the times can show an edit.
+  const modified = (path: string) => lstatSync(join(directory, path), { throwIfNoEntry: false })?.mtimeMs ?? 0
+  const paths = ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })]
+  return paths.some(path => modified(path) > modified(RECORD) + 1000)
+}
+
+const lostEdits = () =>
+  warning('The old directory has edits that restic lacks. The fetch does not keep them', {
+    next: [
+      'repeat your edits, such as a copy to revoked, a changed or deleted password, or new files for pki.from.',
+      'Until then, the old certificate or password stays valid.',
+    ],
+  })
+
 /**
  * Restores a missing or empty directory from its newest copy. With `replace`, an existing directory is renamed.
  * Returns the advice in case the directory is still old. Undefined if no fetch was tried.
@@ -172,6 +193,7 @@ const restorePki = async (run: Run, replace: boolean): Promise<Advice> => {
     ]
   const old = backupPath(directory)
   if (hasFiles) await run.report(notice(`The old directory is kept as ${old}`))
+  const [hadEdits, revoked] = [isEdited(cluster), attempt(() => revokedLocally(cluster)) ?? []]
   const id = await repositoryId(settings)
   const moveIn = (download: string) => {
     for (const path of filesIn(download)) sync(join(download, path))
@@ -183,6 +205,9 @@ const restorePki = async (run: Run, replace: boolean): Promise<Advice> => {
   await run.changeLocally(`Restore the CAs from their copy of ${newest.time.slice(0, 10)}`, () =>
     withDownload(cluster, newest.id, moveIn),
   )
+  // A colleague's copy can have replaced a copy with a revocation that no member has yet.
+  const kept = attempt(() => revokedLocally(cluster)) ?? []
+  await run.report((hadEdits || revoked.some(serial => !kept.includes(serial))) && lostEdits())
   if (run.options.dryRun) return
   return [
     'The newest copy in restic is old too. Run this in the clone that last changed this cluster, then fetch again:',

@@ -1,5 +1,15 @@
 import assert from 'node:assert/strict'
-import { appendFileSync, cpSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { parseOptions } from '../../../../lib/cli/options.ts'
@@ -13,6 +23,7 @@ import { backUpPki } from '../../../../runbooks/etcd/backup/restic/pki.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
+import { site } from '../../etcd/clients/site.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -148,4 +159,55 @@ test('on new machines, a run asks before a new CA locks out the clients of the f
   await w.run(pki, [], reread(w.demo, { from: undefined }))
   assert.match(w.printed(), /all of its clients are locked out/)
   assert.match(w.asked[0]!, /Create a new client CA\?$/)
+})
+
+test('a fetch warns about each edit that it drops, and not about a directory that is only old', async () => {
+  const { w, demo } = await site()
+  demo.access = { ...demo.access, web: { write: ['/web/'], read: [], all: false, httpGateway: true } }
+  const a = withRestic(demo)
+  await w.run(access, [], a)
+  const edits: Record<string, (directory: string) => void> = {
+    none: () => {},
+    revocation: at => {
+      mkdirSync(join(at, 'revoked'))
+      cpSync(join(at, 'access/web/web.crt'), join(at, 'revoked/web.crt'))
+    },
+    'new password': at => writeFileSync(join(at, 'access/web/password'), 'mine\n'),
+    'deleted password': at => rmSync(join(at, 'access/web/password')),
+    'handed out': at => writeFileSync(join(at, 'access/web/handed-out'), ''),
+  }
+  const [old, yesterday] = [clone(a), daysAgo(1)]
+  a.access = { ...a.access, crm: { write: ['/crm/'], read: [], all: false } }
+  await w.run(access, [], a)
+  // After an operator has left, the team uses another repository.
+  const moved = { ...a, backup: withRestic(demo, 'rest:new').backup }
+  await w.run(run => backUpPki(run), [], moved)
+
+  for (const { backup } of [a, moved])
+    for (const [name, edit] of Object.entries(edits)) {
+      const b: ClusterSpec = { ...clone(old), access: a.access, backup }
+      const { directory } = b.pki
+      for (const path of ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })])
+        utimesSync(join(directory, path), yesterday, yesterday)
+      edit(directory)
+      w.events.length = 0
+      assert.equal(await w.run(pki, ['--fetch'], b), 1)
+      assert.equal(/edits that restic lacks/.test(JSON.stringify(w.events)), name !== 'none', name)
+      assert.ok(
+        !existsSync(join(directory, 'revoked')) &&
+          readFileSync(join(directory, 'access/web/password'), 'utf8') !== 'mine\n',
+      )
+    }
+})
+
+test("a fetch warns about a revocation that was uploaded, but that a colleague's copy lacks", async () => {
+  const { w, demo, directory } = await site()
+  const a = withRestic(demo)
+  await w.run(access, [], a)
+  const b = clone(a)
+  cpSync(join(directory, 'access/reports/reports.crt'), join(directory, 'revoked/reports.crt'))
+  await w.run(run => backUpPki(run), [], a)
+  await w.run(access, [], { ...b, access: { ...a.access, crm: { write: ['/crm/'], read: [], all: false } } })
+  await w.run(pki, ['--fetch'], a)
+  assert.match(JSON.stringify(w.events), /edits that restic lacks/)
 })
