@@ -40,6 +40,7 @@ import { wouldGiveHostAUser } from './tasks/13-client-access/host-users.ts'
 import {
   describeClients,
   detectClients,
+  inOtherNamespace,
   needPasswords,
   remainingSteps,
   wouldBeLockedOut,
@@ -129,7 +130,7 @@ export default runbook(
         clients.map(client => remainingSteps(client, isSwitching)),
         isSwitching && needPasswords(cluster, clients),
       )
-    }
+    } else await run.report(inOtherNamespace(member))
   },
 )
 

@@ -9,6 +9,7 @@ import {
   canDemote,
   FIND_UNIT,
   isPlainPrefix,
+  listedNamespaces,
   type Patroni,
   patroniInKnownNamespaces,
   pauseAdvice,
@@ -114,6 +115,22 @@ const notListed = (clients: DetectedClient[]) => {
       accessLines(missing),
       'If these keys are no longer used, or you manage their users yourself:',
       CONFIRM,
+    ],
+  })
+}
+
+/** Without authentication, nothing keeps Patroni out of the wrong namespace in a folder's patroni.yml. */
+export const inOtherNamespace = async (member: Host): Promise<Problem | undefined> => {
+  if (!listedNamespaces(member.cluster).length) return
+  const { clients, unread } = await detectClients(member)
+  const missing = clients.filter(({ patroni, folder }) => patroni && !folder)
+  if (!missing.length) return unread
+  return warning(`No folder has the namespace of ${describeClients(missing)}`, {
+    because:
+      'a node that restarts with another namespace can become a second primary, and PostgreSQL loses rows',
+    next: [
+      'before you give this Patroni a folder, use its namespace under access, and run this again:',
+      accessLines(missing),
     ],
   })
 }

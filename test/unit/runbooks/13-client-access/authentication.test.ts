@@ -56,6 +56,21 @@ for (const [client, wrongEntry, ...keys] of [
     assert.equal(etcd.on, true)
   })
 
+test('without authentication, the run warns until a folder has the namespace of Patroni', async () => {
+  for (const keys of [patroni(), STOPPED]) {
+    const { w, demo, printed } = await siteWith(keys)
+    Object.assign(demo, { authentication: false, access: accessOf('pg: { patroni: /db/ }') })
+    await w.run(access)
+    assert.match(
+      printed(),
+      /No folder has the namespace of Patroni \(\/service\/pg\/\).*patroni: \/service\//,
+    )
+    demo.access = accessOf('pg: { patroni: /service/ }')
+    await w.run(access)
+    assert.doesNotMatch(printed(), /No folder has/)
+  }
+})
+
 test('kube-apiserver gets its folder first, then Patroni pauses, and the other clients follow the switch', async () => {
   const others = { '/registry/pods/a': {}, '/apisix/routes/1': {} }
   const { w, etcd, scan, fileOf, printed } = await siteWith({ ...others, ...patroni() })
