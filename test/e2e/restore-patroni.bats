@@ -79,7 +79,7 @@ follow_steps() {
       *'n the last primary:') host=$primary ;;
     esac
     case $sentence in
-      *'no Patroni runs:')
+      *'its unit stopped:')
         units=$(on_node "$host" "$line")
         [[ $units != *running* ]]
         ;;

@@ -139,7 +139,7 @@ const LIST_UNITS = command("systemctl list-units 'patroni*' --no-pager")
 export const FIND_UNIT: Advice = [USE_UNIT_NAME, 'This shows the name on a Patroni node:', LIST_UNITS]
 export const STOP_PATRONI: Advice = [
   command('systemctl stop patroni'),
-  "That does not stop Debian's patroni@15-main. Check that no Patroni runs:",
+  "That does not stop Debian's patroni@15-main. Check that its unit stopped:",
   LIST_UNITS,
 ]
 

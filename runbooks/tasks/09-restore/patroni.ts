@@ -67,6 +67,12 @@ const ifUsed = (uses: PatroniUse[], sentence: string) => {
   if (uses.includes('unknown')) return `${sentence}. Ignore this if no Patroni uses the cluster`
 }
 
+/** The node of a replica can have the primary of another cluster. */
+const ifSeveral = async (cluster: Cluster) =>
+  (await findPatroni(cluster)).prefixes.length > 1
+    ? 'There are several Patroni clusters. Do each step for each cluster, with its own unit and primary. Leave the other units running. '
+    : ''
+
 /** A drill looks like a real restore from restic onto new machines. */
 export const mayBeDrill = ({ cluster, options }: RestoreRun): boolean =>
   options.own.has('set-up') && cluster.backup.elsewhere !== undefined
@@ -92,7 +98,7 @@ export async function confirmRestore(run: RestoreRun, question: string) {
   if (!message) return ask(question)
   // --confirm-cluster and --dry-run do not show the question.
   const next = [
-    'Otherwise a lagging replica can become the primary and lose rows. With failsafe_mode, this stop ends all writes, so first pass a --dry-run of the restore. Note the node with the PostgreSQL primary. On each other node:',
+    `Otherwise a lagging replica can become the primary and lose rows. With failsafe_mode, this stop ends all writes, so first pass a --dry-run of the restore. ${await ifSeveral(cluster)}Note the primary of each Patroni cluster. On each other node:`,
     STOP_PATRONI,
   ]
   await report(warning(message, { next }))
@@ -128,8 +134,8 @@ async function deleteElectionKeys(member: Host): Promise<Advice> {
  */
 export const restartPatroni = async (member: Host, use: PatroniUse): Promise<Advice> => [
   `${ifUsed([use], 'Restart Patroni now, in this order, or PostgreSQL can lose rows')}.`,
-  USE_UNIT_NAME,
-  'Patroni may run only on the last primary. On each other node:',
+  (await ifSeveral(member.cluster)) + USE_UNIT_NAME,
+  'Each Patroni cluster may run only on its last primary. On each other node:',
   STOP_PATRONI,
   await deleteElectionKeys(member),
   'On the last primary:',

@@ -27,13 +27,22 @@ const adopted = (data: RegExp, end = 'complete') => {
   return w
 }
 
+/** This shell function finds Patroni clusters with these prefixes. */
+const answering = (reader: string, prefixes: string[]) =>
+  restorable(3, () => {}, {
+    output: (_, script) =>
+      script.startsWith(reader)
+        ? `${prefixes.map(at => `${at}config\n${at}initialize\n`).join('')}complete`
+        : undefined,
+  })
+
 const eventsOf = async (w: ReturnType<typeof restorable>, words = RESTORE) => {
   w.events.length = 0
   await w.restore(words)
   return JSON.stringify([w.events, w.next()])
 }
 const ORDER =
-  /only on the last primary.*systemctl restart patroni.*at most 2 minutes.*leader.*patronictl list.*Only when it leads.*systemctl start patroni/
+  /only on its last primary.*systemctl restart patroni.*at most 2 minutes.*leader.*patronictl list.*Only when it leads.*systemctl start patroni/
 const CONDITIONAL = /Ignore this if no Patroni/
 
 test('after a restore, the last primary must lead before Patroni starts on another node', async () => {
@@ -82,13 +91,6 @@ test('the old keys that choose a primary are deleted after the replicas stop, an
 })
 
 test('the steps name each Patroni cluster in the restored data, and have a placeholder if some may be missing', async () => {
-  const answering = (reader: string, prefixes: string[]) =>
-    restorable(3, () => {}, {
-      output: (_, script) =>
-        script.startsWith(reader)
-          ? `${prefixes.map(at => `${at}config\n${at}initialize\n`).join('')}complete`
-          : undefined,
-    })
   const large = answering('patroni_keys', ['/service/pg/'])
   large.used = 2e9
   const many = Array.from({ length: 21 }, (_, at) => `/pg/${at}/`)
@@ -129,6 +131,19 @@ test('a restore names Debian’s unit with each stop of Patroni, and checks the 
       /systemctl stop patroni.*does not stop.*patroni@15-main.*systemctl list-units 'patroni\*'/,
     )
   assert.match(JSON.stringify(w.next()), /patronictl needs -c \/etc\/patroni\/15-main.yml/)
+})
+
+test('with several Patroni clusters, no step stops the primary of another cluster', async () => {
+  const SEVERAL = /several Patroni clusters.*its own unit and primary.*systemctl stop patroni/
+  for (const prefixes of [['/a/b/'], ['/a/b/', '/a/c/']]) {
+    const w = answering('client_keys', prefixes)
+    await w.restore(RESTORE)
+    for (const advice of [w.events, w.next()].map(one => JSON.stringify(one))) {
+      assert.equal(SEVERAL.test(advice), prefixes.length > 1)
+      // While etcd is down, the run cannot count the clusters.
+      assert.match(advice, /each Patroni cluster.*systemctl stop patroni.*Check that its unit stopped/i)
+    }
+  }
 })
 
 test('the first question of a restore names the effect on PostgreSQL', async () => {
