@@ -1,12 +1,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import { refused } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { lastRestore, type Marker, markerOf, type NewCluster } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
+import { dataDirectory } from '../../etcd/inventory/paths.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
 import { preparedOn, snapshotCopy, staging } from './staging.ts'
 
@@ -23,13 +24,26 @@ export const restoreMarkerOf = (member: Member): RestoreMarker | undefined => {
 /** Whether --set-up installs etcd on this member. A member is also empty between the two renames of an interrupted restore. */
 export const needsSetUp = (member: Member): boolean => isEmpty(member) && !restoreMarkerOf(member)
 
+/** “By hand” in docs/restore.md gives the marker file this name. */
+const gaveUpByHand = (host: Host, { timestamp }: Marker) =>
+  host.file(`${dataDirectory(host.cluster, host)}.given-up-${timestamp}.marker`)
+
 /** The marker of an unfinished restore. A decision to give up wins. @throws Problem exit 5 if members disagree */
 export const interruptedRestore = async (cluster: Cluster): Promise<RestoreMarker | undefined> => {
-  const marked = (await inspect(cluster)).members.filter(restoreMarkerOf)
+  const { members } = await inspect(cluster)
+  const marked = members.filter(restoreMarkerOf)
   const markers = marked.map(member => restoreMarkerOf(member)!)
   if (markers.some(({ newCluster }) => !isDeepStrictEqual(newCluster, markers[0]!.newCluster)))
     throw refused(`${names(marked)} are in the middle of different restores`, {
       next: 'follow docs/restore.md, “By hand”',
+    })
+  const gaveUp = markers[0]
+    ? await hostsWhere(reachable(members), host => gaveUpByHand(host, markers[0]!))
+    : []
+  if (gaveUp.length)
+    throw refused(`The restore was given up by hand on ${names(gaveUp)}, but not on ${names(marked)}`, {
+      because: 'a resumed restore would discard all writes since then',
+      next: `follow docs/restore.md, “By hand”, on ${names(marked)}`,
     })
   return markers.find(({ stage }) => stage === 'giving-up') ?? markers[0]
 }

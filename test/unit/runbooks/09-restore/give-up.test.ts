@@ -80,6 +80,23 @@ test('giving up is refused while a member of the restore is unreachable', async 
   await assert.rejects(w.restore([...GIVE_UP, '--without', 'etcd3']), /cannot be given up without etcd3/)
 })
 
+test('a machine that comes back cannot resume a restore that the other members have given up by hand', async () => {
+  const w = await failedRestore()
+  for (const name of ['etcd1', 'etcd2']) {
+    const [machine, data] = [w.machines.get(name)!, `/var/lib/etcd/${name}.etcd`]
+    const { timestamp } = JSON.parse(machine.files.get(`${data}.restoring`)!.text!)
+    machine.files.set(`${data}.given-up-${timestamp}.marker`, machine.files.get(`${data}.restoring`)!)
+    machine.files.delete(`${data}.restoring`)
+  }
+  w.log.length = 0
+  for (const words of [[], RESTORE, GIVE_UP])
+    await assert.rejects(w.restore(words), {
+      exit: 5,
+      message: /given up by hand on etcd1, etcd2, but not on etcd3/,
+    })
+  assert.deepEqual(w.log, [])
+})
+
 test('members that had no data are neither enabled nor started after giving up', async t => {
   const w = restorable()
   for (const host of w.cluster.members) {
