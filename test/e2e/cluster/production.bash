@@ -73,11 +73,13 @@ start_stranger() {
 }
 
 # The lab has other addresses, ssh keys and releases, and no room for a database of some GB.
+# An hourly backup would fail if a test had stopped etcd, or change what `latest` means.
 adapt_example() {
   use_lab_addresses
   edit "/^    ssh:/a\\      identityFile: $LAB_KEYS/id_ed25519\\n      knownHostsFile: $LAB_KEYS/known_hosts
     /^    etcd:/a\\      sha256: {}\\n      config: { quota-backend-bytes: 50000000 }
     /^    etcd:/i\\    install: { from: mirror, url: 'http://$NET.1:8000/etcd' }
+    /^    backup:/a\\      schedule: yearly
     s/tool: nftables/tool: $(firewall_tool)/"
   use_lab_release
 }
