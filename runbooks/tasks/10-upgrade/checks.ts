@@ -81,7 +81,10 @@ const unsupportedDowngrade = (older: string, newer: string, wanted: string): Pro
   if (!supports(older, 'downgrade'))
     return refused(message, {
       because: 'only etcd 3.6 and later can convert their data to an older format',
-      next: `set etcd.version to ${older}; or restore a snapshot from before the upgrade (docs/restore.md)`,
+      next: [
+        `set etcd.version to ${older}. The only rollback is a snapshot from before the upgrade, which discards all later writes.`,
+        'A restore alone keeps the version: see “Restore a snapshot of another etcd version” in docs/restore.md',
+      ],
     })
   if (minorNumber(wanted) < minorNumber(older) - 1)
     return refused(message, {

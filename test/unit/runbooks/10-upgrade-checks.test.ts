@@ -32,7 +32,7 @@ const paths: [running: string, wanted: string, back: boolean, refusal?: RegExp][
   ['3.5.33 3.6.17', '3.5.33', true],
   ['3.5.33', '3.5.33', true],
   ['3.5.33 3.6.17', '3.4.45', true, /still run etcd 3.5.33/],
-  ['3.5.33', '3.4.45', true, /3.5.33 cannot be downgraded.*a snapshot from before the upgrade/],
+  ['3.5.33', '3.4.45', true, /3.5.33 cannot be downgraded.*discards all later writes.*another etcd version/s],
   ['3.7.4', '3.5.33', true, /3.7.4 cannot be downgraded.*3.6.17 first/],
   ['3.5.33', '3.6.17', true, /--back needs an older etcd.version/],
 ]
