@@ -159,6 +159,7 @@ const notPaused = (clients: DetectedClient[]) => {
     next: [
       'pause Patroni, then run the same command again. Do not give Patroni its password yet.',
       pauseAdvice(active.map(({ patroni }) => patroni!)),
+      "If Patroni already has its password, patronictl can hang. Then pass -c with a copy of Patroni's settings, without etcd's username and password.",
     ],
   })
 }
