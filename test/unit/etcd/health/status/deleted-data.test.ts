@@ -42,7 +42,11 @@ test('if the quorum needs that member, no finding advises 11-members, which woul
 test('if no member has its data, none is stopped before a backup', async () => {
   const all = await adviceWith({ etcd1: deleted(0), etcd2: deleted(1), etcd3: lost(2) })
   assert.equal(all.length, 3)
-  for (const advice of all) assert.match(advice, /save the keys now.*08-backup.ts --now --limit etcd1\n/s)
+  for (const advice of all)
+    assert.match(
+      advice,
+      /save the keys now.*08-backup.ts --now --limit etcd1\nIf it hangs.*do not stop etcd/s,
+    )
 })
 
 for (const [part, files] of Object.entries<Overrides['files']>({
