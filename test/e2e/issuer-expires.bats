@@ -41,15 +41,25 @@ has_expired() {
   [[ $output == *'has expired'*'When an issuer expires'* ]]
 }
 
-renew_after_expiry() {
-  local heading='Renew an issuer that has expired' machine
+AFTER_EXPIRY=(docs/certificates.md 'Renew an issuer that has expired')
+
+renew_own_files() {
   for kind in client peer; do
     renewed_chain $kind >"$kind.pem"
-    page_commands docs/certificates.md "$heading" 1 | sed "s/ca.pem\|FILE/$kind.pem/g" | sh -e | grep ': OK$'
+    page_commands "${AFTER_EXPIRY[@]}" 1 | sed "s/ca.pem\|FILE/$kind.pem/g" | sh -e | grep ': OK$'
   done
-  for machine in $(listed etcd); do at "$machine" sh -ec "$(page_commands docs/certificates.md "$heading" 2)"; done
-  for machine in $(listed lb); do at "$machine" sh -ec "$(page_commands docs/certificates.md "$heading" 3)"; done
-  guide docs/certificates.md "$heading" 4
+}
+
+remove_expired_files() { # MACHINE…
+  local machine
+  for machine; do at "$machine" sh -ec "$(page_commands "${AFTER_EXPIRY[@]}" $((machine < 100 ? 2 : 3)))"; done
+}
+
+renew_after_expiry() {
+  renew_own_files
+  # shellcheck disable=SC2046 # numbers
+  remove_expired_files $(listed etcd) $(listed lb)
+  guide "${AFTER_EXPIRY[@]}" 4
 }
 
 # Each host has only the renewed CAs, and the clients work with their new folders.
@@ -121,5 +131,19 @@ is_renewed() {
 @test 'the last of three levels of CAs is renewed after it has expired' {
   has_expired 'client peer' etcd etcd policy root
   renew_after_expiry
+  is_renewed
+}
+
+@test 'an expired intermediate is renewed while a member and a load balancer are away, and on both when they are back' {
+  has_expired 'client peer' etcd etcd root
+  destroy 13 102
+  renew_own_files
+  remove_expired_files 11 12 101
+  answered 05-pki --limit etcd1,etcd2,lb1
+  answered 04-cluster --limit etcd1,etcd2,lb1
+  admin put /away yes
+  for host in etcd3 lb2; do fault start $host && eventually 30 on $host true; done
+  remove_expired_files 13 102
+  guide "${AFTER_EXPIRY[@]}" 4
   is_renewed
 }
