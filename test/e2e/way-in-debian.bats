@@ -43,7 +43,8 @@ answer_questions() {
   run -130 script -qfec "stty cols 200 && '$ROOT/bin/zx' '$ROOT/runbooks/all.ts' --confirm-cluster main --sudo-password-fd 7" "$screen" \
     7<<<"$SUDO_PASSWORD" < <(answer_questions "$screen" 3>&-)
   [[ $output == *'Hand out'*'now'*'Do all clients use https?'* && $output != *'HAProxy is not set up'* ]]
-  keeps_writes
+  # Debian 12's etcd may refuse plain http now, as the run has announced.
+  [[ $output == *'can cut off the clients that use plain http'*'Migrate the running cluster'* ]] || keeps_writes
 
   connect_to "https://$NET.200:2379"
   restart_clients pki/main/access
