@@ -57,7 +57,12 @@ const howToSeparate = async ({ cluster, role }: Host, name: string): Promise<Adv
   ]
   if (![...admins, ...clientNames(cluster), ...cluster.unmanagedUsers].includes(name))
     return ['delete that user, which the inventory does not list.', deleteUser]
-  if (!hasProvidedCertificates(cluster, 'client')) return ['replace the certificates:', runbookCommand('all')]
+  const restart = role === 'member' && [
+    'The gateway keeps its old name until a restart:',
+    runbookCommand('04-cluster', '--restart'),
+  ]
+  if (!hasProvidedCertificates(cluster, 'client'))
+    return ['replace the certificates:', runbookCommand('all'), restart]
   const directory = relative(cluster.inventory.directory, cluster.pki.from!)
   return [
     'follow “Let the runbooks issue the certificates” in docs/coming-from.md.',
@@ -68,6 +73,10 @@ const howToSeparate = async ({ cluster, role }: Host, name: string): Promise<Adv
           'Then delete the user of the old admin.',
           deleteUser,
         ]
-      : [`Or give that certificate in ${directory} another common name. Then run:`, runbookCommand('05-pki')],
+      : [
+          `Or give that certificate in ${directory} another common name. Then run:`,
+          runbookCommand('05-pki'),
+          restart,
+        ],
   ]
 }

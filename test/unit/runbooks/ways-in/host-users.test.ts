@@ -117,6 +117,13 @@ test('where a server is a user already, status is urgent until the way out has e
   assert.equal(await finding(w), undefined)
 })
 
+test('the advice to rename a server certificate includes the restart that the gateway needs', async () => {
+  const w = await withOpenGateway()
+  await giveAdminItsOwnName(w)
+  w.demo.unmanagedUsers = ['member-etcd1']
+  assert.match((await finding(w))!, /another common name.*05-pki.ts.*04-cluster.ts --restart$/s)
+})
+
 test('there, a revocation, a new password and the step after a restore still run', async () => {
   const w = await withOpenGateway()
   const { directory } = w.demo.pki
