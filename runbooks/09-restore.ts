@@ -21,6 +21,7 @@ import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { MARK_RESTORED_ACCESS } from './etcd/clients/restored.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
+import { remindToStartUnits } from './etcd/cluster/dependent-units.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
 import { unmountedBackups } from './etcd/cluster/mounts.ts'
 import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
@@ -56,7 +57,7 @@ import {
   restoresKeys,
   usesScratchEtcd,
 } from './tasks/09-restore/options.ts'
-import { patroniUse } from './tasks/09-restore/patroni.ts'
+import { patroniUse, START_IN_ORDER } from './tasks/09-restore/patroni.ts'
 import { listBackups } from './tasks/09-restore/preview.ts'
 import { membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
@@ -124,6 +125,7 @@ export default runbook(
     if (usesScratchEtcd(options)) await stopIf(unfinishedOperation(await inspect(cluster)))
     if (options.own.get('revision') === 'list') return listHistory(run)
     if (restoresKeys(options)) return restoreKeys(run)
+    if (!options.own.has('rehearse')) await remindToStartUnits(cluster.members, START_IN_ORDER)
     if (options.own.has('give-up')) return giveUp(run)
 
     const remaining = await remainingAfterLoss(run)

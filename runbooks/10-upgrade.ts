@@ -16,6 +16,7 @@ import { takeBackup } from './etcd/backup/save.ts'
 import { noRoomForBackup } from './etcd/backup/space.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
+import { wouldStopUnits } from './etcd/cluster/dependent-units.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from './etcd/cluster/quota.ts'
 import {
@@ -98,7 +99,8 @@ export default runbook(
     const oldest = serving(state).filter(member => member.status?.version === oldestVersion(state))
     const changesVersion = membersToChange(run, state).length > 0
     if (changesVersion) {
-      const risk = demotionRisk(state, options.allowDowntime)
+      const up = membersToChange(run, state).filter(({ status }) => status)
+      const risk = [wouldStopUnits(up), demotionRisk(state, options.allowDowntime)]
       // A rehearsal stops no member, so Patroni needs no pause yet.
       if (options.own.has('rehearse')) await report(risk)
       else await run.checkRealRun('Check that clients tolerate a restart', risk)

@@ -22,6 +22,7 @@ import pki from './05-pki.ts'
 import tls, { installWrapperAndTest } from './06-tls.ts'
 import haproxy, { setUpLoadBalancers } from './07-haproxy.ts'
 import backup from './08-backup.ts'
+import { remindToStartUnits } from './etcd/cluster/dependent-units.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { membersThatLeft, revokedLoadBalancers, whoLeft } from './etcd/cluster/former-members.ts'
 import { isOutsider, newAddress } from './etcd/cluster/identity.ts'
@@ -235,6 +236,7 @@ async function replaceMembers(run: Run, hosts: Host[]) {
   // 1. Check the other members, and ask.
   await useRunningSettings(run, hosts)
   await checkReplacement(run, hosts)
+  await remindToStartUnits(hosts)
   const issuesCertificates = await needsCertificates(run, hosts)
   const revoked = await planRevocation(run, hosts, issuesCertificates)
   const resuming = await hostsWhere(await inspectMembers(hosts), canResumeJoin)

@@ -1,5 +1,5 @@
 import { type Advice, paste } from '../lib/errors/advice.ts'
-import { notice, refused, runbookCommand } from '../lib/errors/problem.ts'
+import { notice, refused, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { file, MANAGED, noFile } from '../lib/resources/files.ts'
 import { type Cluster, type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
 import { partOf, type Run } from '../lib/steps/run.ts'
@@ -16,6 +16,7 @@ import { addMembers, confirmJoins } from './11-members.ts'
 import { hasBackup } from './etcd/backup/manifest.ts'
 import { takeBackup } from './etcd/backup/save.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
+import { wouldStopUnits } from './etcd/cluster/dependent-units.ts'
 import { markAsLeft, revokedHosts } from './etcd/cluster/former-members.ts'
 import { markerOf, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
@@ -137,6 +138,7 @@ async function moveBack(run: Run<'clients-updated'>) {
           ],
         }),
     )
+    await stopIf(wouldStopUnits(leaving.filter(({ status }) => status)))
     const question = `${names(leaving)} will leave the cluster. The data is renamed, not deleted.`
     await confirmSetAside(run, leaving, { question })
   }

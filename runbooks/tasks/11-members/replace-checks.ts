@@ -13,6 +13,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
+import { wouldStopUnits } from '../../etcd/cluster/dependent-units.ts'
 import { isRevoked } from '../../etcd/cluster/former-members.ts'
 import { differentHistories, notCompared } from '../../etcd/cluster/histories.ts'
 import { isOutsider } from '../../etcd/cluster/identity.ts'
@@ -97,9 +98,11 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
     ),
   )
   await checkCapacity(run, await hostsWhere(members, async member => !(await canResumeJoin(member))))
-  if (members.some(({ status }) => status?.isLearner === false))
+  const up = members.filter(({ status }) => status?.isLearner === false)
+  if (up.length)
     await run.checkRealRun(
       'Check that clients tolerate a removal',
+      wouldStopUnits(up),
       demotionRisk(state, options.allowDowntime),
     )
 }

@@ -8,6 +8,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { bytes } from '../../../lib/util/text.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
+import { dependentUnits } from '../../etcd/cluster/dependent-units.ts'
 import { inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { read } from '../../etcd/inventory/load.ts'
 import { asOneRefusal } from './blockers.ts'
@@ -42,6 +43,7 @@ export async function writeInventory(run: Run) {
   if (members.length) table(overview(members))
   const named = (member: Member) => members.find(({ host }) => host === member)
   await report(adoptionWarnings(inspected.filter(named), member => named(member)!))
+  await report(dependentUnits(inspected))
   await check('Check that every member can be adopted', asOneRefusal(inspected.map(notAdoptable)))
   const unreachable = unreachablePeers(hosts)
   await check(

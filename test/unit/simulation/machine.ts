@@ -14,6 +14,8 @@ export type Machine = {
   /** The files of an unverified change, as they were at its restart. */
   restartedWith?: [string, Entry | undefined][]
   runs: boolean
+  /** More properties, by unit. */
+  properties?: Record<string, Record<string, string>>
   /** Properties of etcd.service while it is not active. */
   whileDown?: Record<string, string>
   /** The etcd.yaml that etcd was started with. */

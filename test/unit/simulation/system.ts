@@ -26,6 +26,7 @@ export const unitOn = (m: Machine, unit: string) => {
     MainPID: isActive ? '7' : '0',
     UnitFileState: m.files.has(`enabled ${unit}`) ? 'enabled' : '',
     RefuseManualStart: m.files.has(`held ${unit}`) ? 'yes' : 'no',
+    ...m.properties?.[unit],
     ...(unit === UNIT && !m.runs && m.whileDown),
   }
 }
