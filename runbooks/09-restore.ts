@@ -49,7 +49,7 @@ import { SKIPPED_GUARDS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
-import { showNextSteps } from './tasks/09-restore/next-steps.ts'
+import { installWrapper, showNextSteps } from './tasks/09-restore/next-steps.ts'
 import {
   COMBINATIONS,
   neededHosts,
@@ -232,6 +232,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   // 5. Start the new cluster, and test it.
   await startNewCluster(run, notStarted, marker)
   await testNewCluster(run, members, marker)
+  await installWrapper(run, members)
   await enableMembers(run, unfinished)
   if (!run.options.dryRun) await showNextSteps(run, members, hadPatroni)
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { HEADER } from '../../../../lib/resources/files.ts'
 import type { Runbook } from '../../../../lib/steps/run.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
@@ -9,6 +10,7 @@ import { admitNewMachines } from '../../../../runbooks/tasks/09-restore/set-up.t
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { settings } from '../../etcd/backup/restic/fake-restic.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { lose } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 
 /** Restores a cluster with a firewall. Returns the included runbooks with their hosts, and the advice at the end. */
@@ -74,4 +76,39 @@ test('only a restore with --set-up and restic may be a drill, which must ignore 
   )
   assert.doesNotMatch((await restored(['etcd3'], [], withRestic)).next, /drill/)
   assert.doesNotMatch((await restored(['etcd3'], ['--set-up'])).next, /drill/)
+})
+
+/** The same three names on empty machines. */
+const onNewMachines = () => {
+  const w = restorable()
+  lose(w, 'etcd1', 'etcd2', 'etcd3')
+  return w
+}
+const WRAPPER = '/usr/local/bin/etcdctls'
+
+test('a restore installs etcdctls for its advice, also if the file has the addresses from before a move', async () => {
+  const w = onNewMachines()
+  w.write('etcd2', WRAPPER, `${HEADER}\nhere=https://10.0.0.120:2379`)
+  await w.restore(['--snapshot', snapshotOf(0).path])
+  for (const [name, { files }] of w.machines)
+    assert.match(
+      files.get(WRAPPER)?.text ?? '',
+      new RegExp(`^here=https://10.0.0.1${name.at(-1)}:2379$`, 'm'),
+    )
+})
+
+test('a restore finishes if it cannot install etcdctls, and warns', async () => {
+  const [unmanaged, failing] = [onNewMachines(), onNewMachines()]
+  unmanaged.write('etcd1', WRAPPER, 'an own script')
+  failing.forge((_, query, honest) =>
+    query.startsWith('change ') && query.includes(WRAPPER)
+      ? { code: 1, stderr: 'Read-only file system' }
+      : honest,
+  )
+  for (const w of [unmanaged, failing]) {
+    await w.restore(['--snapshot', snapshotOf(0).path])
+    assert.ok(w.holds(snapshotOf(0).manifest))
+    assert.ok(w.left().every(state => state.includes('enabled etcd.service')))
+    assert.match(JSON.stringify(w.events), /may lack etcdctls until the next all.ts/)
+  }
 })
