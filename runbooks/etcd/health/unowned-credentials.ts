@@ -52,7 +52,7 @@ export const notRevocable = (certificates: UnownedCertificate[]): Problem[] => {
     if (!alike.length) return []
     const uses = listedFew([...new Set(alike.map(({ usedAs }) => usedAs!))])
     return warning(
-      `The old ${ownersOf(alike)} has keys that stay valid, because they are still in use: ${uses}`,
+      `The keys of the old ${ownersOf(alike)} stay valid, because they are still in use: ${uses}`,
       {
         kind: 'shared-certificate',
         next: [

@@ -165,7 +165,7 @@ test('a shared key that a replaced machine had stays reported, and is revoked wh
 
   loseKeys(w, 'etcd1')
   await w.run(all)
-  assert.match(await found(w), /^warn .*old etcd1.* has keys that stay valid.*admin.pem/m)
+  assert.match(await found(w), /^warn .*keys of the old etcd1.* stay valid.*admin.pem/m)
   assert.ok(!revoked(w).includes(first.serial))
   provide(second)
   await w.run(all)
