@@ -95,9 +95,9 @@ export const prompter = (
   }
   return {
     /** Returns when answered with yes or `--yes` was given. @throws Problem exit 130 when the answer is no */
-    agree: async (question: string): Promise<void> => {
+    agree: async (question: string, withoutTerminal = 'use --yes'): Promise<void> => {
       if (yes) return
-      const answer = await ask(`${question} [y/N] `, 'use --yes')
+      const answer = await ask(`${question} [y/N] `, withoutTerminal)
       if (!/^y(es)?$/i.test(answer ?? '')) throw interrupted('Stopped: the answer was no.')
     },
     /** For --confirm: asks before a step. @throws Problem exit 130 to quit */

@@ -20,6 +20,9 @@ type Drift = { host: Owner; changes: Change[] }
 
 const MOST_ITEMS = 20
 
+/** The last line of a job without a terminal. A plain “use --yes” would advise the loss. */
+export const AVOID_LOSS = 'follow the advice of the warning above. Use --yes only if you accept this loss'
+
 /** `HAProxy will stop serving postgres (*:5000)` */
 export const describeLoss = ({ effect, items }: Loss): string => `${effect} ${listedFew(items, MOST_ITEMS)}`
 

@@ -18,7 +18,7 @@ import { remarkOf } from '../output/lines.ts'
 import { commandLog } from './command-log.ts'
 import type { FactCache } from './facts.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
-import { trackLosses } from './losses.ts'
+import { AVOID_LOSS, trackLosses } from './losses.ts'
 import type { Progress } from './progress.ts'
 
 /** The operator's side of a run. */
@@ -279,7 +279,7 @@ export const createSteps = (
     report,
 
     /** Names what changes take away, for a runbook that asks before the step. */
-    losses: trackLosses(report, question => ask(question, prompts.agree)),
+    losses: trackLosses(report, question => ask(question, text => prompts.agree(text, AVOID_LOSS))),
   }
   return {
     forRunbooks,

@@ -17,6 +17,7 @@ import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Runbook } from '../../../../lib/steps/run.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import backup from '../../../../runbooks/08-backup.ts'
+import restore from '../../../../runbooks/09-restore.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
 import { backUpPki } from '../../../../runbooks/etcd/backup/restic/pki.ts'
@@ -66,6 +67,16 @@ test('each run names the fetch if files in pki/ are missing or expired, and the 
   }
 })
 
+test('an error about another file does not name the fetch', async () => {
+  const { a } = await shared()
+  const b = clone(a, { isNew: true })
+  const { exit, details }: Problem = await prepared(restore, b, '--snapshot', 'nosuch.db').catch(
+    error => error,
+  )
+  assert.equal(exit, 2)
+  assert.doesNotMatch(adviceText(details.next), /--fetch/)
+})
+
 test('the fetch brings a CA that the inventory names in pki/', async () => {
   const { w, a, fetch } = await shared()
   const at = ({ pki }: ClusterSpec) => ({
@@ -98,6 +109,24 @@ test('a clone that lacks a renewal is refused, uploads nothing, and gets the new
   assert.deepEqual([await w.run(pki, [], b), served()], [0, renewed])
 })
 
+test('the fetch checks the files that it has brought, and not those that it has replaced', async () => {
+  const { a, fetch } = await shared()
+  const b = clone(a)
+  writeFileSync(join(b.pki.from!, 'ca.pem'), (await authority('ecdsa-p256', daysAgo(1))).certificate)
+  assert.equal(await fetch(b), 1)
+})
+
+test('after a load balancer has left, a new certificate for health checks outdates only other clones', async () => {
+  const w = await adopted(['loadBalancers: { lb1: 10.0.0.21, lb2: 10.0.0.22 }'])
+  const a = { ...w.demo, loadBalancers: w.demo.loadBalancers.slice(0, 1) }
+  await w.run(all, [], a)
+  await w.provide('haproxy-check', { commonName: 'check' }, { at: daysAgo(1) })
+  const b = clone(a)
+  await w.run(all, [], a)
+  assert.equal(await w.run(all, [], a), 0)
+  await assert.rejects(w.run(all, [], b), { exit: 5, message: /older than the cluster/ })
+})
+
 test('a clone that lacks a new CA in pki.from is advised to fetch', async () => {
   const { w, a, fetch } = await shared()
   const b = clone(a)
@@ -128,6 +157,22 @@ test('a run asks before an older file replaces a certificate of a host or of a c
     w.asked.map(question => /a certificate that is newer than .*\/(\w+).pem/.exec(question)?.[1]),
     ['etcd2', 'app'],
   )
+})
+
+test('a nightly job refuses an older file with the same start date, and does not just advise --yes', async () => {
+  const w = await adopted()
+  const [old, at] = [join(temporaryFolder(), 'old'), daysAgo(20)]
+  await w.provide('etcd2', { commonName: 'member-etcd2', days: 100 }, { at })
+  cpSync(w.from, old, { recursive: true })
+  await w.provide('etcd2', { commonName: 'member-etcd2', days: 400 }, { at })
+  await w.run(pki)
+  w.closeTerminal()
+  const { exit, message, details }: Problem = await w
+    .run(pki, [], reread(w.demo, { from: old }))
+    .catch(error => error)
+  assert.deepEqual([exit, w.log], [2, []])
+  assert.match(message, /a certificate that is newer than/)
+  assert.match(adviceText(details.next), /^follow the advice of the warning above.*--yes only/)
 })
 
 test('08-backup names the files that a restore needs next to the inventory and secrets/', async () => {
