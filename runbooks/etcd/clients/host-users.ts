@@ -33,7 +33,7 @@ export const providedNames = (cluster: Cluster): HostName[] =>
   })
 
 /** A refusal if one of these certificates has the name of one of these users. */
-export const hasNameOfUser = async (certificates: HostName[], users: string[]) => {
+export const refusalForUserName = async (certificates: HostName[], users: string[]) => {
   const found = certificates.find(({ commonName }) => commonName && users.includes(commonName))
   if (!found) return
   const { host, commonName = '' } = found

@@ -10,7 +10,7 @@ import {
 } from '../../../lib/errors/problem.ts'
 import { type Cluster, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { listedFew, names } from '../../../lib/util/text.ts'
-import { hasNameOfUser, installedNames } from '../clients/host-users.ts'
+import { installedNames, refusalForUserName } from '../clients/host-users.ts'
 import { restoredAccess } from '../clients/restored.ts'
 import { excessRights } from '../clients/rights.ts'
 import {
@@ -176,7 +176,7 @@ const readUsers = async (state: ClusterState) => {
       ['if your inventory is current, take them away:', CLIENT_ACCESS],
     )
   })
-  const named = await hasNameOfUser(installed, [...found.users.keys()])
+  const named = await refusalForUserName(installed, [...found.users.keys()])
   const hostIsUser =
     named && problem('host-is-user', `${named.message}: ${named.details.because}`, named.details.next)
   return { unlisted, excess, hostIsUser }

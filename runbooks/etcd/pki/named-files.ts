@@ -20,7 +20,7 @@ export const namedFiles = ({ pki: { from, clientCa, peerCa, passphraseFile } }: 
 ]
 
 /** Whether the inventory names files in the PKI directory, and a run would refuse them. It needs no passphrase. */
-export const lacksNamedFiles = (cluster: ClusterSpec): boolean => {
+export const hasUnusableNamedFiles = (cluster: ClusterSpec): boolean => {
   const inside = namedFiles(cluster).filter(path => isInDirectory(path, cluster.pki.directory))
   if (!inside.every(existsSync)) return true
   return inside.includes(cluster.pki.from ?? '') && attempt(() => hasFaults(cluster)) !== false

@@ -2,7 +2,7 @@ import { refused } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { clientNames } from '../../etcd/clients/access.ts'
-import { hasNameOfUser, installedNames, providedNames } from '../../etcd/clients/host-users.ts'
+import { installedNames, providedNames, refusalForUserName } from '../../etcd/clients/host-users.ts'
 import { adminUsers, isAuthEnabled, readUsersAndRoles, wantsAuth } from '../../etcd/clients/users.ts'
 import { usersWithoutOwner } from './user-resources.ts'
 
@@ -27,7 +27,7 @@ export async function wouldGiveHostAUser(
   const gaining = isOn
     ? managed.filter(name => !users.has(name))
     : [...managed, ...cluster.unmanagedUsers, ...unlisted]
-  const problem = await hasNameOfUser([...installed, ...providedNames(cluster)], gaining)
+  const problem = await refusalForUserName([...installed, ...providedNames(cluster)], gaining)
   const state = `revoked certificates stay revoked. ${isOn ? 'No user was added' : 'Authentication stays off'}`
   return problem ? refused(problem.message, { ...problem.details, state }) : false
 }
