@@ -45,7 +45,7 @@ const missingRole = async (member: Member): Promise<EtcdctlFault> => {
       cause: 'other',
       why: 'authentication is on, and without TLS the runbooks cannot log in',
       next: [
-        'switch it off with the password of root. Every client then has full access:',
+        'switch it off with the password of root. With Patroni, first read “End a lockout” in docs/clients.md. Every client then has full access:',
         etcdctlOn(member, '--user=root', 'auth', 'disable'),
       ],
     }

@@ -1,10 +1,9 @@
 import { warning } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { command } from '../../../lib/util/quote.ts'
 import { haproxyService, haproxySettings } from '../../07-haproxy.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
-import { FIND_UNIT } from '../../etcd/clients/patroni.ts'
+import { SEE_RESTART } from '../../etcd/clients/patroni.ts'
 import { folderNames, updateFolders } from '../../etcd/clients/update-folders.ts'
 import { inspectMember } from '../../etcd/cluster/state.ts'
 import { hasHaproxy } from '../../etcd/network/haproxy.ts'
@@ -30,11 +29,8 @@ export async function createClientCredentials(run: Run) {
     'Switch each client to https, as its README.md shows, and restart the client.',
     folders.some(({ access }) => usesGateway(access)) &&
       'Do not add a password before 13-client-access has switched authentication on.',
-    folders.some(({ program }) => program === 'patroni') && [
-      'Pause Patroni before its restart, and resume it afterwards:',
-      ['pause', 'resume'].map(verb => command`patronictl ${verb} --wait`),
-      FIND_UNIT,
-    ],
+    folders.some(({ program }) => program === 'patroni') &&
+      `Pause Patroni before its restart, or PostgreSQL stops: ${SEE_RESTART}.`,
   ]
   await run.report(warning(`Hand out ${folderNames(run.cluster, folders)} now`, { next: steps }))
 }

@@ -54,7 +54,7 @@ export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni
     // The load balancers and the backups do not know new machines yet.
     options.own.has('set-up') && !absent.length && cluster.restoredPhase !== 'plain' && runbookCommand('all'),
     use !== 'yes' && [runbookCommand('status'), runbookCommand('08-backup', '--now', limit)],
-    use !== 'no' && (await restartPatroni(members[0]!, use)),
+    use !== 'no' && (await restartPatroni(members[0]!, use, options.own.has('set-up'))),
   ])
 }
 

@@ -136,7 +136,7 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
     return refused(`${name} has authentication on, and the runbooks cannot log in`, {
       because: 'they use the certificate of the member, never a password',
       next: [
-        'Read “Authentication” in docs/coming-from.md. This command gives every client full access, and keeps the users:',
+        'First read “Authentication” in docs/coming-from.md, or Patroni may not start again. This command gives every client full access, and keeps the users:',
         onHost(member, commandLine(disable), { tty: true }),
       ],
     })

@@ -14,7 +14,7 @@ import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts
 import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { addNextCa, ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
-import { remarkText } from '../../simulation/advice.ts'
+import { adviceText, remarkText } from '../../simulation/advice.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import { DAY } from '../pki/fixtures.ts'
 import { emptyCluster, runningCluster } from '../pki/running-cluster.ts'
@@ -50,10 +50,18 @@ test('a new CA and its --finish each name every folder once', async () => {
     const text = warnings(w)
     assert.deepEqual(named(text), EVERY_CLIENT)
     assert.match(text, /Restart APISIX.*Restart kube-apiserver/s)
+    assert.match(text, /If their paths are new, follow “Restart Patroni”/)
     assert.doesNotMatch(text, /endpoints/)
     const { probes } = w.counts
     assert.deepEqual([await w.run(updateClientCredentials), warnings(w), w.counts.probes], [0, '', probes])
   }
+})
+
+test('the refusal of --finish names the restart of a Patroni with new paths', async () => {
+  const { w } = await withFolders()
+  await w.run(rotate, ['--ca', 'client'])
+  const { details } = await w.run(rotate, ['--finish']).catch(error => error)
+  assert.match(adviceText(details.next), /new paths, follow “Restart Patroni”.*--finish --clients-updated/s)
 })
 
 test('expiring certificates are renewed, also by an included runbook, but not in a dry run', async t => {
@@ -147,6 +155,6 @@ test('a TLS migration hands out the folders before it asks to stop serving http'
   })
   await w.run(tls)
   assert.deepEqual(named(text), EVERY_CLIENT)
-  assert.match(text, /Pause Patroni before its restart.*patroni@15-main.*list-units/s)
+  assert.match(text, /Pause Patroni before its restart.*“Restart Patroni” in docs\/clients.md/)
   assert.equal(await w.run(writeFolders), 0)
 })

@@ -218,3 +218,9 @@ test('the last screen of a restore has the machines that must stay off, and ends
   assert.match(screen, ORDER)
   assert.doesNotMatch(screen, /Restart Patroni now.*runbooks\//)
 })
+
+test('after a restore on new machines, Patroni gets the new addresses before its restart', async () => {
+  const NEW_ADDRESSES = /first write them under etcd3.hosts.*systemctl restart patroni/
+  assert.match(await eventsOf(withClients(), [...RESTORE, '--set-up']), NEW_ADDRESSES)
+  assert.doesNotMatch(await eventsOf(withClients()), NEW_ADDRESSES)
+})

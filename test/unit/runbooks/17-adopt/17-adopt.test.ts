@@ -207,7 +207,7 @@ const refusals: [Answers, RegExp][] = [
   [running(DEBIAN, { v2_keys: 'Error: 110: denied' }), /Cannot read the v2 API.*110: denied/s],
   [
     running(DEBIAN, { 'endpoint status': 'Error: etcdserver: user name is empty' }),
-    /^etcd1 has authentication on.*ssh -t.*--user=root auth disable/s,
+    /^etcd1 has authentication on.*Patroni may not start.*ssh -t.*--user=root auth disable/s,
   ],
   [
     running(KUBESPRAY, {

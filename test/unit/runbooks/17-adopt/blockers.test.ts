@@ -5,6 +5,7 @@ import { detailLines } from '../../../../lib/output/lines.ts'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
+import { call, sandbox } from '../../simulation/sandbox.ts'
 import { DEBIAN, discovery, unmanaged, withVariables } from './fixture.ts'
 
 test('one dry run lists the blockers of all members and of the guards, each with its advice', async () => {
@@ -69,7 +70,7 @@ test('the dry run for one member names --allow-downtime once, also next to anoth
 
 for (const [unit, is_easy_to_rename, expected] of [
   ['vitastor-etcd.service', 'yes', /^rename the unit.*disable --now vitastor-etcd.service.*16-move/s],
-  ['etcd@main.service', '', /^rename the unit(?!.*systemctl).*16-move/s],
+  ['etcd@main.service', '', /^first delete each dependency.*Then rename(?!.*systemctl).*16-move/s],
   ['snap.etcd.etcd.service', 'yes', /^keep using that tool.*16-move/],
   ['docker-0a1b.scope', 'yes', /^keep using that tool.*16-move/],
 ] as const)
@@ -85,6 +86,21 @@ for (const [unit, is_easy_to_rename, expected] of [
       .catch(error => error)
     assert.match(adviceText(details.next), expected)
   })
+
+test('no command renames a unit that would take another unit with it, also through a target', async t => {
+  for (const [line, expected] of [
+    ['WantedBy=multi-user.target', 0],
+    ['WantedBy=patroni.service', 1],
+    ['RequiredBy=db.target', 1],
+    ['RequisiteOf=patroni.service', 1],
+    ['PropagatesStopTo=patroni.service', 1],
+  ] as const) {
+    const box = sandbox(t, { '/etc/systemd/system': 'units' })
+    const shown = `case $3 in *${line.split('=')[0]}*) echo ${line} ;; *) echo BoundBy= ;; esac`
+    box.stub('systemctl', `if [ "$1" = cat ]; then echo WantedBy=multi-user.target; else ${shown}; fi`)
+    assert.equal((await box.run([call(['is_easy_to_rename', 'old.service'])])).code, expected, line)
+  }
+})
 
 const BY_HAND = 'user ann\nbinary /usr/bin/etcd\ncwd /home/ann\nargument etcd'
 const ONLY_DOCS = /^[^=]*Started[^=]*$/
