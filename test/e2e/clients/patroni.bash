@@ -31,3 +31,39 @@ not_demoted() {
   echo "# $BATS_TEST_DESCRIPTION: $impact" >&3
   [[ $impact == 'demotions 0, errors 0,'* ]]
 }
+
+on_node() { on "$1" env PATRONICTL_CONFIG_FILE=/etc/patroni sh -c "$2" </dev/null; }
+shows_as_leader() { on_node "$1" "$2" | grep -E "$1 .* Leader +\| running"; }
+shows_pause() { on_node "$1" "$2" | grep 'Maintenance mode: on'; }
+leads_or_is_paused() { shows_as_leader "$@" || shows_pause "$@"; }
+
+# follow_steps HEADING: runs each command of this warning in $output, where and when the sentence above it prescribes.
+# shellcheck disable=SC2154 # the test sets primary and replica to the names of the nodes
+follow_steps() {
+  local line sentence='' host check units
+  [[ $output == *"$1"* ]]
+  while read -r -u 4 line; do
+    if ! [[ $line =~ ^(ssh|systemctl|timeout|patronictl)\  ]]; then
+      sentence+=" $line"
+      continue
+    fi
+    echo "following:$sentence $line"
+    case $sentence in
+      *'n each other node:') host=$replica ;;
+      *'n the last primary:') host=$primary ;;
+    esac
+    case $sentence in
+      *'its unit stopped:')
+        units=$(on_node "$host" "$line")
+        [[ $units != *running* ]]
+        ;;
+      *'as the leader:') check=$line && eventually 120 leads_or_is_paused "$host" "$check" ;;
+      *'Maintenance mode: on'*)
+        if shows_pause "$host" "$check"; then on_node "$host" "$line"; fi
+        eventually 120 shows_as_leader "$host" "$check"
+        ;;
+      *) if [[ $line == ssh* ]]; then bash -c "$line" </dev/null; else on_node "$host" "$line"; fi ;;
+    esac
+    sentence=''
+  done 4< <(awk -v heading="$1" 'found && !/^    / { exit } found; index($0, heading) { found = 1 }' <<<"$output")
+}
