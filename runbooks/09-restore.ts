@@ -49,7 +49,7 @@ import { SKIPPED_GUARDS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
-import { installWrapper, showNextSteps } from './tasks/09-restore/next-steps.ts'
+import { showNextSteps } from './tasks/09-restore/next-steps.ts'
 import {
   COMBINATIONS,
   neededHosts,
@@ -57,7 +57,7 @@ import {
   restoresKeys,
   usesScratchEtcd,
 } from './tasks/09-restore/options.ts'
-import { patroniUse, START_IN_ORDER } from './tasks/09-restore/patroni.ts'
+import { patroniUse } from './tasks/09-restore/patroni.ts'
 import { listBackups } from './tasks/09-restore/preview.ts'
 import { membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
@@ -125,7 +125,7 @@ export default runbook(
     if (usesScratchEtcd(options)) await stopIf(unfinishedOperation(await inspect(cluster)))
     if (options.own.get('revision') === 'list') return listHistory(run)
     if (restoresKeys(options)) return restoreKeys(run)
-    if (!options.own.has('rehearse')) await remindToStartUnits(cluster.members, START_IN_ORDER)
+    if (!options.own.has('rehearse')) await remindToStartUnits(cluster.members, 'Restore under Patroni')
     if (options.own.has('give-up')) return giveUp(run)
 
     const remaining = await remainingAfterLoss(run)
@@ -232,7 +232,6 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   // 5. Start the new cluster, and test it.
   await startNewCluster(run, notStarted, marker)
   await testNewCluster(run, members, marker)
-  await installWrapper(run, members)
   await enableMembers(run, unfinished)
   if (!run.options.dryRun) await showNextSteps(run, members, hadPatroni)
 }

@@ -9,6 +9,7 @@ import { discoveryCertificates } from '../../etcd/service/discovery.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
 import { checkMembers, checkSettings } from './checks.ts'
 import { wouldBootstrap } from './guards.ts'
+import { announceDependentUnits } from './start.ts'
 
 // Step by step, 04 comes before 05, and 00 is optional. But both must come before the first start.
 
@@ -39,6 +40,7 @@ export const installDiscoveryCertificates = ({ members, ensure }: Run) =>
 export async function confirmIfDataWasLost(run: Run<'plaintext' | 'new-cluster'>) {
   const loss = run.options.own.has('new-cluster') && (await lostData(await inspect(run.cluster)))
   if (!loss) return
+  await announceDependentUnits(run, run.members, 'Nothing is left')
   await run.agreeByName(`${[loss.message, loss.details.because].filter(Boolean).join(': ')}.
 The new cluster has no keys, and its backups will replace the old backups on the members.`)
   await checkMembers(run)

@@ -1,35 +1,12 @@
-import { EXIT } from '../../../lib/errors/exit-codes.ts'
-import { listOption, notice, Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
-import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { listOption, notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { etcdctls } from '../../06-tls.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
 import { missingAuth } from '../../etcd/clients/users.ts'
 import { mustStayOff } from '../../etcd/health/left-out.ts'
-import { bracket } from '../../etcd/inventory/formats.ts'
-import { wrapperFile } from '../../etcd/inventory/paths.ts'
 import { mustApplyAccess } from './access.ts'
 import type { RestoreRun } from './options.ts'
 import { mayBeDrill, patroniUse, restartPatroni } from './patroni.ts'
-
-/** Advice uses etcdctls before all.ts has run. It is missing on a new machine, and outdated at a new address. */
-export async function installWrapper({ cluster, ensure, report }: RestoreRun, members: Host[]) {
-  const hasWrapper = async ({ text, address }: Host) =>
-    (await text(wrapperFile(cluster)))?.includes(`//${bracket(address)}:`)
-  try {
-    const hosts = await hostsWhere(members, async host => !(await hasWrapper(host)))
-    await ensure('Install the etcdctls wrapper', hosts, etcdctls)
-  } catch (error) {
-    // The restore must finish without it.
-    if (!(error instanceof Problem) || error.exit === EXIT.interrupted) throw error
-    await report(
-      warning('A member may lack etcdctls until the next all.ts', {
-        because: error.message,
-        next: 'if an advised command fails for that reason, run it on another member',
-      }),
-    )
-  }
-}
 
 /** The last lines of a whole restore. With Patroni, they have only the urgent steps, and fit on 80 × 24. */
 export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni: boolean) {

@@ -2,7 +2,6 @@ import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { strandedClients } from '../../etcd/clients/endpoints.ts'
 import { demotionRisk } from '../../etcd/clients/patroni.ts'
-import { wouldStopUnits } from '../../etcd/cluster/dependent-units.ts'
 import { tooLittleSpace, WAL_FILES } from '../../etcd/cluster/disk-space.ts'
 import { unlistedVoters } from '../../etcd/cluster/liveness.ts'
 import { inventoryQuota, largestDatabase, overQuota } from '../../etcd/cluster/quota.ts'
@@ -41,7 +40,7 @@ export async function checkCapacity({ cluster, members, check }: Run, replaced?:
   )
 }
 
-/** No client loses its last endpoint with the `leaving` hosts, no other unit stops, and PostgreSQL is not demoted. */
+/** No client loses its last endpoint with the `leaving` hosts, and PostgreSQL is not demoted. */
 export async function checkClients(
   { cluster, options, check, checkRealRun }: Run<'clients-updated'>,
   leaving: Host[],
@@ -53,12 +52,6 @@ export async function checkClients(
     strandedClients(cluster, leaving, isUpdated),
     !isUpdated && leaving.map(host => unseenClients(state, host)),
   )
-  const voters = await unlistedVoters(state)
-  if (!voters.length) return
-  const up = leaving.filter(host => voters.some(({ name }) => name === host.name))
-  await checkRealRun(
-    'Check that clients tolerate a removal',
-    wouldStopUnits(up),
-    demotionRisk(state, options.allowDowntime),
-  )
+  if ((await unlistedVoters(state)).length)
+    await checkRealRun('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
 }

@@ -82,11 +82,12 @@ test('only a restore with --set-up and restic may be a drill, which must ignore 
 const onNewMachines = () => {
   const w = restorable()
   lose(w, 'etcd1', 'etcd2', 'etcd3')
+  for (const { files } of w.machines.values()) files.delete('/etc/etcd/etcd.yaml')
   return w
 }
 const WRAPPER = '/usr/local/bin/etcdctls'
 
-test('a restore installs etcdctls for its advice, also if the file has the addresses from before a move', async () => {
+test('a restore installs etcdctls for its advice, and replaces a wrapper with other addresses', async () => {
   const w = onNewMachines()
   w.write('etcd2', WRAPPER, `${HEADER}\nhere=https://10.0.0.120:2379`)
   await w.restore(['--snapshot', snapshotOf(0).path])

@@ -10,14 +10,15 @@ import reboot from '../../../../runbooks/18-reboot.ts'
 import remove from '../../../../runbooks/19-remove.ts'
 import all from '../../../../runbooks/all.ts'
 import { startedLink } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { restartEtcd } from '../../../../runbooks/etcd/service/restart.ts'
+import { etcdService, restartEtcd } from '../../../../runbooks/etcd/service/restart.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { DAY } from '../../etcd/pki/fixtures.ts'
 import { runningCluster } from '../../etcd/pki/running-cluster.ts'
 import { adviceText, remarkText } from '../../simulation/advice.ts'
 import { filesAndTimes } from '../../simulation/plan.ts'
 import type { Hosts } from '../../simulation/simulation.ts'
-import { started } from '../../simulation/started.ts'
+import { CHAIN, PLAINTEXT, started } from '../../simulation/started.ts'
+import { comparing } from '../09-restore/comparing.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { afterMove } from '../16-move-fixture.ts'
 import { discovery, unmanaged } from '../17-adopt/fixture.ts'
@@ -91,7 +92,10 @@ describe('No run stops another service in silence', () => {
         const { exit, message, details } = (await run(...words).catch(error => error)) as Problem
         assert.deepEqual([exit, w.log, w.asked], [5, [], []], `${words}: ${message}`)
         assert.match(message, STOPS_PATRONI)
-        assert.match(adviceText(details.next), /only After=.*\nssh \S+ systemctl daemon-reload/s)
+        assert.match(
+          adviceText(details.next),
+          /only After=.*\nssh \S+ systemctl daemon-reload\nThen run the same/s,
+        )
       }
     })
 
@@ -107,6 +111,14 @@ describe('No run stops another service in silence', () => {
     for (const run of [() => w.join(smaller(w), ['--allow-downtime']), () => moved.move(['--back'])])
       await assert.rejects(run, { exit: 5, message: STOPS_PATRONI })
     assert.deepEqual([w.log, moved.log], [[], []])
+  })
+
+  test('a dead member leaves, and the run names its units', async () => {
+    const w = withUnits(restorable())
+    machine(w, 3).runs = false
+    await w.join(smaller(w))
+    assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
+    assert.match(warnings(w).join(), STOPS_PATRONI)
   })
 
   test('only the members that stop count', async () => {
@@ -181,6 +193,28 @@ describe('No run stops another service in silence', () => {
     await w.run(cluster)
     assert.ok(machine(w, 3).runs)
     assert.match(warnings(w).join(), STOPS_PATRONI)
+    assert.match(adviceText(w.next()), /may have stopped: patroni\.service \(etcd3\)\.\nStart them/)
+  })
+
+  test('the restart of a member that does not serve only names the units', async () => {
+    const w = withUnits(await started())
+    machine(w, 3).runs = false
+    await w.run(run => run.report(etcdService(run).harm?.(run.members.slice(2))))
+    assert.match(warnings(w).join(), STOPS_PATRONI)
+  })
+
+  test('a new cluster after the loss of all data names the units, and the order for Patroni', async () => {
+    const w = withUnits(await started())
+    for (const name of ['etcd1', 'etcd2', 'etcd3']) w.wipe(name)
+    const bootstrap = () => w.run(CHAIN, [...PLAINTEXT, '--new-cluster'])
+    assert.match(await warnedBeforeQuestion(w, bootstrap), STOPS_PATRONI)
+    assert.match(adviceText(w.next()), /may have stopped: patroni.*order of “Nothing is left”/s)
+  })
+
+  test('a rehearsal stops no unit, and names none', async () => {
+    const w = withUnits(comparing({}))
+    await w.restore([...RESTORE, '--rehearse'])
+    assert.doesNotMatch(JSON.stringify([w.events, w.next()]), /patroni\.service/)
   })
 
   test('a dead member is replaced, and the run names the units that stop there', async () => {
