@@ -79,7 +79,10 @@ function wouldReplacePassword(folder: ClientFolder) {
     because: 'replacing the password would lock out a client that uses the current password',
     state: 'the listed clients keep their rights and passwords, and the folder does not work yet',
     next: [
-      'If a colleague has changed the password, get the current pki/. To set the password of the folder:',
+      'If a colleague has changed the password, get the current pki/.',
+      folder.program === 'patroni' &&
+        'Pause Patroni before you replace its password: see “Change a password” in docs/clients.md.',
+      'To set the password of the folder:',
       runbookCommand('13-client-access', '--clients-updated'),
       !hasChangedPassword(folder) &&
         `Or keep the current password, but only if no former operator knows it. Copy it from the client's configuration into ${folder.path}/password. Then run this again.`,

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import access from '../../../../runbooks/13-client-access.ts'
 import { clientCaFile, configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { CLIENTS } from './programs.ts'
 import { site } from './site.ts'
@@ -61,6 +62,8 @@ test('a password that works is replaced only with --clients-updated', async () =
     exit: 5,
     message: /^The user pg does not have the password/,
   })
+  const { details } = await w.run(access).catch(error => error)
+  assert.match(adviceText(details.next), /Pause Patroni.*--clients-updated/s)
   await w.run(access, ['--clients-updated'])
   assert.equal(passwords.get('pg'), 'another\n')
   assert.match(fileOf('pg', 'patroni.yml'), /password: another/)

@@ -94,7 +94,7 @@ describe('No run stops another service in silence', () => {
         assert.match(message, STOPS_PATRONI)
         assert.match(
           adviceText(details.next),
-          /only After=.*\nssh \S+ systemctl daemon-reload\nThen run the same/s,
+          /only in After=.*\nssh \S+ systemctl daemon-reload\nThen run the same/s,
         )
       }
     })

@@ -151,6 +151,19 @@ test('a peer certificate keeps the name that the running members allow', async (
   assert.deepEqual(w.log, [])
 })
 
+test('with allowed-hostname, the first advice keeps that name without 04-cluster', async () => {
+  const { w, demo } = await runningCluster()
+  const spec = peerSpec(demo, demo.members[0]!, [])
+  const withName = { ...spec, sans: [...spec.sans, 'DNS:peers.example' as const] }
+  const { certificate } = await issue(withName, loadCa(caPaths(demo, 'peer'), new Date()), new Date())
+  w.write('etcd1', pair('peer').certificate, certificate)
+  const config = textOn(w, '10.0.0.12', configFile)
+  const allowed = '$&\n  allowed-hostname: [peers.example]'
+  w.write('etcd2', configFile, config.replace(/^peer-transport-security:/m, allowed))
+  const { details } = await w.run(pki, ['--yes']).catch(error => error)
+  assert.match(adviceText(details.next), /^add that name to “addresses” of each member/)
+})
+
 test('a client CA is named before it is removed', async () => {
   const { w } = await runningCluster()
   await w.run(rotate, ['--ca', 'client'])
