@@ -193,7 +193,10 @@ describe('No run stops another service in silence', () => {
     await w.run(cluster)
     assert.ok(machine(w, 3).runs)
     assert.match(warnings(w).join(), STOPS_PATRONI)
-    assert.match(adviceText(w.next()), /may have stopped: patroni\.service \(etcd3\)\.\nStart them/)
+    assert.match(
+      adviceText(w.next()),
+      /may have stopped: patroni\.service \(etcd3\)\.\nStart them.*last primary first/,
+    )
   })
 
   test('the restart of a member that does not serve only names the units', async () => {
