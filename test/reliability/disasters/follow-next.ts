@@ -41,7 +41,8 @@ const afterRunbook = ({ next }: Fault): Advice => {
   const lines = adviceLines(next)
   const [sentence, ...rest] = lines.slice(lines.findIndex(line => 'runbook' in line) + 1)
   const otherChoice = rest.findIndex(line => adviceText(line).startsWith('To keep '))
-  return adviceText(sentence).startsWith('then ') && (otherChoice < 0 ? rest : rest.slice(0, otherChoice))
+  const isNextStep = /^(then |If it hangs or fails)/.test(adviceText(sentence))
+  return isNextStep && (otherChoice < 0 ? rest : rest.slice(0, otherChoice))
 }
 
 /** An error with a last resort first points to status, which may advise a command that was not `tried` yet. */
