@@ -1,9 +1,14 @@
 import { type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { except, hostsWhere, onAll } from '../../../lib/steps/host.ts'
-import { sh } from '../../../lib/steps/script.ts'
 import { groupsOf } from '../../../lib/util/functions.ts'
-import { UNIT } from '../inventory/paths.ts'
-import { comparableHashes, hashesAt, isAheadOf, loadedRevision, MAX_HASHED } from './data-comparison.ts'
+import {
+  compactionHashes,
+  hashesAt,
+  isAheadOf,
+  loadedRevision,
+  MAX_HASHED,
+  recordedHashes,
+} from './data-comparison.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { byClusterId, clustersOf } from './identity.ts'
 import { idsInLog } from './member-status.ts'
@@ -14,9 +19,10 @@ import { type ClusterState, type Member, quorum, serving } from './state.ts'
 /** Members with the same data. `revision` is 0 if none of them has loaded its data. */
 export type History = { members: Member[]; revision: number }
 
-const compactionHashes = async (members: Member[]) => {
-  const lines = await onAll(members, ({ output }) => output(sh`last_compaction_hash ${UNIT}`))
-  return comparableHashes(lines, ['revision', 'compact-revision'])
+/** The hashes of the last compaction, or of 14-maintenance. Equal hashes may be older than a difference. */
+const earlierHashes = async (members: Member[]) => {
+  const all = (await Promise.all([compactionHashes(members), recordedHashes(members)])).filter(Boolean)
+  return all.find(hashes => new Set(hashes).size > 1) ?? all[0]
 }
 
 /** A learner computes no hash, and etcd answers no client before its first commit. */
@@ -32,7 +38,7 @@ const readHashes = async (members: Member[], hasAlarm: boolean) => {
   const isSmall = statuses.every(({ size }) => size <= MAX_HASHED)
   const revision = Math.min(...statuses.map(({ revision }) => revision))
   const hashes = hasAlarm || isSmall ? await hashesAt(members, revision) : undefined
-  return isSmall ? hashes : (hashes ?? compactionHashes(members))
+  return isSmall ? hashes : (hashes ?? earlierHashes(members))
 }
 
 const splitByData = async (cluster: Member[], hasAlarm: boolean): Promise<Member[][]> => {
@@ -68,7 +74,7 @@ const historyOf = async (group: Member[]): Promise<History> => ({
 
 /**
  * The members by the history of their data, with the highest revision first. Empty unless there are at least two.
- * Large databases are compared as of their last compaction. After a CORRUPT alarm, a new hash is tried first.
+ * Large databases are compared by their earlier hashes. After a CORRUPT alarm, a new hash is tried first.
  */
 export const differentHistories = async (state: ClusterState, hasAlarm = false): Promise<History[]> => {
   const groups = await Promise.all([

@@ -29,7 +29,10 @@ async function compare({ cluster, change }: RestoreRun, newest: Copy, others: Co
       scratchWork(cluster),
     )
   return others.map(({ member, manifest: { revision } }) =>
-    compareHashes([newest.member, member].map(host => hashes.get(host)?.get(revision))),
+    compareHashes(
+      [newest.member, member].map(host => hashes.get(host)?.get(revision)),
+      revision,
+    ),
   )
 }
 
