@@ -3,18 +3,10 @@ import { type Advice, paste, runbookCommand } from '../../../lib/errors/advice.t
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { linesOf, listedFew } from '../../../lib/util/text.ts'
+import { listedFew } from '../../../lib/util/text.ts'
 import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
-import {
-  canDemote,
-  FIND_UNIT,
-  isPlainPrefix,
-  listedNamespaces,
-  type Patroni,
-  patroniInKnownNamespaces,
-  pauseAdvice,
-  readPatroni,
-} from '../../etcd/clients/patroni.ts'
+import { canDemote, FIND_UNIT, pauseAdvice } from '../../etcd/clients/patroni.ts'
+import { findPatroni, findPrefixes, listedNamespaces, type Patroni } from '../../etcd/clients/search.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 
 // The programs that authentication can lock out, detected by their keys.
@@ -22,7 +14,6 @@ import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 // authentication is off (Patroni #3525). So they get their folders after the switch, and kube-apiserver before it.
 
 const TITLES = { patroni: 'Patroni', apisix: 'APISIX', kubernetes: 'Kubernetes' }
-const REGISTRY = '/registry/'
 const CONFIRM = runbookCommand('13-client-access', '--clients-updated')
 const state = 'authentication is still off, and every client keeps working'
 
@@ -53,27 +44,21 @@ const folderFor = (cluster: ClusterSpec, program: DetectedClient['program'], pre
   return paths.join(' or ') || undefined
 }
 
-/** Listing the keys of a large database can time out. Clients may then be missing, and `unread` is a warning. */
+/** `unread` is a warning if clients may be missing. */
 export const detectClients = async (
   member: Host,
 ): Promise<{ clients: DetectedClient[]; unread?: Problem }> => {
-  const keys = linesOf(await member.output('client_keys'))
+  const { apisix, kubernetes } = await findPrefixes(member)
+  const { clusters, unread } = await findPatroni(member)
   const client = (program: DetectedClient['program'], prefix: string) => ({
     program,
     prefix,
     folder: folderFor(member.cluster, program, prefix),
   })
-  const apisix = keys.flatMap(
-    key => (/^(\/apisix\/)/.exec(key) ?? /^(.*\/)plugin_metadata\//.exec(key))?.[1] ?? [],
-  )
-  const { clusters, unread } = await readPatroni(member, keys)
-  if (unread)
-    for (const known of (await patroniInKnownNamespaces(member)).clusters)
-      if (!clusters.some(({ prefix }) => prefix === known.prefix)) clusters.push(known)
   const clients = [
     ...clusters.map(patroni => ({ ...client('patroni', patroni.prefix), patroni })),
-    ...[...new Set(apisix)].filter(isPlainPrefix).map(prefix => client('apisix', prefix)),
-    ...(keys.some(key => key.startsWith(REGISTRY)) ? [client('kubernetes', REGISTRY)] : []),
+    ...apisix.map(prefix => client('apisix', prefix)),
+    ...kubernetes.map(prefix => client('kubernetes', prefix)),
   ]
   return { clients, unread }
 }

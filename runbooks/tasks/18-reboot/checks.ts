@@ -19,14 +19,9 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import { clientsOf } from '../../etcd/clients/endpoints.ts'
-import {
-  canDemote,
-  type PatroniSearch,
-  patroniInKnownNamespaces,
-  pauseAdvice,
-  RESUME_ADVICE,
-} from '../../etcd/clients/patroni.ts'
-import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
+import { canDemote, pauseAdvice, RESUME_ADVICE } from '../../etcd/clients/patroni.ts'
+import { findPatroni, memberToSearch, type PatroniSearch } from '../../etcd/clients/search.ts'
+import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
 import { notServing } from '../../etcd/cluster/writes.ts'
 import { diskProblems, NEXT_BOOT } from '../../etcd/health/preflight/disks.ts'
 import { serviceProblems } from '../../etcd/health/preflight/services.ts'
@@ -220,9 +215,9 @@ const hasPatroniPrimary = async (run: Run, machine: Host) =>
 /** The Patroni clusters with a node that is connected to this load balancer. */
 const patroniBehind = async (host: Host): Promise<PatroniSearch> => {
   const clients = await clientsOf(host)
-  const [member] = serving(await inspect(host.cluster))
+  const member = await memberToSearch(await inspect(host.cluster))
   if (!clients.length || !member) return { clusters: [] }
-  const { clusters, unread } = await patroniInKnownNamespaces(member)
+  const { clusters, unread } = await findPatroni(member)
   return {
     clusters: clusters.filter(({ nodes }) => nodes.some(({ address }) => clients.includes(address))),
     unread,

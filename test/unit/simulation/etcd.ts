@@ -78,7 +78,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
 
   /** The output of a script that queries etcd. `self` is undefined on a machine without a member. */
   const output = (m: Machine, script: string, self?: HostSpec): string | undefined => {
-    if (script.startsWith('patroni_keys')) return 'complete'
+    if (script.startsWith('client_keys')) return 'complete'
     if (script.startsWith('auth_state') && m.runs) return 'off'
     if (script === 'etcdctl_error' && m.files.get(paths.pair('client').certificate)?.text === '')
       return 'Error: tls: failed to find any PEM data in certificate input'

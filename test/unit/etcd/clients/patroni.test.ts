@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { type TestContext, test } from 'node:test'
 import access from '../../../../runbooks/13-client-access.ts'
 import { demotionRisk } from '../../../../runbooks/etcd/clients/patroni.ts'
@@ -12,29 +14,67 @@ const clustersIn = (names: string[]) =>
   names.flatMap(name => [`/service/${name}/config`, `/service/${name}/initialize`])
 const numbered = (length: number) => Array.from({ length }, (_, at) => `fake${at}`)
 
-/** The lines that a shell function prints. The stub of etcdctl can read `text` from the file `$TEXT`. */
-const printed = async (t: TestContext, words: string[], etcdctl: string, text = '') => {
+/** etcd's form of a key and its value (mvccpb.KeyValue). */
+const stored = (key: string, value = 'x') => {
+  const length = key.length < 128 ? [key.length] : [128 + (key.length % 128), key.length >> 7]
+  return Buffer.from(`\0\x01_\0\n${String.fromCharCode(...length)}${key}\x10\x02*\x01${value}`, 'latin1')
+}
+
+/**
+ * The lines that a shell function prints. The stub of etcdctl can read `text` from the file `$TEXT`.
+ * This process stands for etcd, and has `database` open.
+ */
+const printed = async (t: TestContext, words: string[], etcdctl: string, text = '', database?: Buffer[]) => {
   const box = sandbox(t)
   box.write('text', text)
   box.stub('etcdctl', etcdctl)
-  assert.equal((await box.run([call(words)], { TEXT: box.at('text') })).code, 0)
+  box.stub('systemctl', `echo ${process.pid}`)
+  mkdirSync(box.at('member/snap'), { recursive: true })
+  writeFileSync(box.at('member/snap/db'), Buffer.concat(database ?? []))
+  const file = await open(box.at(database ? 'member/snap/db' : 'text'))
+  assert.equal((await box.run([call(words)], { TEXT: box.at('text') }).finally(() => file.close())).code, 0)
   return box.read('printed')!.trimEnd().split('\n')
 }
 
+const SEARCH = ['client_keys', '/service/\n/db/', 'etcdctl']
+
 test('a list of keys stays small, and says if a cluster may be missing', async t => {
   const real = ['/service/pg/initialize', '/service/pg/config', '/service/pg/leader']
-  for (const words of [['client_keys'], ['patroni_keys', '/service/\n/db/', 'etcdctl']]) {
-    const list = (keys: string[], end = '') =>
-      printed(t, words, `cat "$TEXT"; ${end}`, `${[...keys, ...real.toSorted()].join('\n\n')}\n`)
-    const others = numbered(6000).flatMap(name => [`/apisix/routes/${name}`, `/app/${name}/config`])
-    const found = await list([...others, ...clustersIn(['a'.repeat(140_000)])])
-    assert.ok(found.length < 9, `${found.length} lines`)
-    assert.deepEqual(found, ['/apisix/', ...real, 'complete'])
-    const flood = await list(clustersIn(numbered(6000)))
-    assert.deepEqual([flood.length, flood.at(-1)], [5001, 'incomplete'])
-    assert.equal((await list([], 'echo complete; false')).at(-1), 'incomplete')
-    assert.equal((await list([], 'echo Error: no leader >&2; false')).at(-2), 'Error: no leader')
-  }
+  const list = (keys: string[], end = '') =>
+    printed(t, SEARCH, `cat "$TEXT"; ${end}`, `${[...keys, ...real.toSorted()].join('\n\n')}\n`, [])
+  const others = numbered(6000).flatMap(name => [`/apisix/routes/${name}`, `/app/${name}/config`])
+  const found = await list([...others, ...clustersIn(['a'.repeat(140_000)])])
+  assert.ok(found.length < 9, `${found.length} lines`)
+  assert.deepEqual(found, ['/apisix/', ...real, 'complete'])
+  const flood = await list(clustersIn(numbered(6000)))
+  assert.deepEqual([flood.length, flood.at(-1)], [5001, 'incomplete'])
+  assert.equal((await list([], 'echo complete; false')).at(-1), 'incomplete')
+  assert.equal((await list([], 'echo Error: no leader >&2; false')).at(-2), 'Error: no leader')
+})
+
+/** `etcdctl get` for the sorted keys in `$TEXT`. */
+const GET = `
+  while [ "\${1#/}" = "$1" ]; do shift; done
+  awk -v from="$1" -v to="\${2-$1~}" '$0 >= from && $0 < to' "$TEXT"`
+
+test('the search finds current keys under any prefix, and lists no others', async t => {
+  // The length of a key can look like a slash, and can need two bytes.
+  const prefixes = ['/postgresql-common/15-main/', '/a/b/c/d/', `/${'s'.repeat(35)}/`, `/${'l'.repeat(150)}/`]
+  const patroni = prefixes.flatMap(prefix => [`${prefix}initialize`, `${prefix}config`])
+  const current = [...patroni, '/k8s/namespaces/kube-system', '/edge/plugin_metadata/']
+  const database = [
+    ...[...current, ...current, '/deleted/pg/initialize', '/app/initialized'].map(key => stored(key)),
+    stored('/app/text', 'see /in/a/value/initialize'),
+  ]
+  const search = (etcdctl: string) => printed(t, SEARCH, etcdctl, current.toSorted().join('\n'), database)
+  assert.deepEqual(await search(GET), [...current, 'complete'])
+  assert.equal((await search(`case $* in */app/* | */in/* | *' / '*) exit 1 ;; esac`)).at(-1), 'complete')
+  assert.equal((await search('case $* in */a/b/*) exit 1 ;; esac')).at(-1), 'incomplete')
+})
+
+test('without the database file, the search is incomplete, but covers the known namespaces', async t => {
+  const found = await printed(t, SEARCH, GET, '/db/pg/config\n/db/pg/initialize')
+  assert.deepEqual(found, ['/db/pg/initialize', '/db/pg/config', 'incomplete'])
 })
 
 test('a large value or a failed read affects only its own cluster', async t => {
@@ -86,7 +126,7 @@ test('with a Patroni that cannot be read, authentication needs --clients-updated
   assert.equal(etcd.on, true)
 })
 
-for (const script of ['patroni_keys', 'patroni_values', 'auth_state'])
+for (const script of ['client_keys', 'patroni_values', 'auth_state'])
   test(`if ${script} fails, the warning has the error of etcdctl`, async () => {
     const error = 'Error: etcdserver: too many requests'
     const { w, demo, scan } = await site({

@@ -67,7 +67,7 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
           : ''
       if (script.startsWith('auth_state')) return etcd.on ? 'on' : 'off'
       if (script.startsWith('client_keys'))
-        return scan.timesOut ? 'incomplete' : [...Object.keys(scan.keys), 'complete'].join('\n')
+        return [...Object.keys(scan.keys), scan.timesOut ? 'incomplete' : 'complete'].join('\n')
       if (script.startsWith('patroni_')) return patroniAnswer(scan.keys, script)
       if (!script.startsWith('users_and_roles')) return undefined
       const types = ['read', 'write', 'readwrite']

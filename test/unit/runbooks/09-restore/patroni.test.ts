@@ -20,19 +20,19 @@ const withClients = (access = CLIENTS, answer = 'on') =>
 const adopted = (data: RegExp, end = 'complete') => {
   const w: ReturnType<typeof restorable> = restorable(3, () => {}, {
     output: (_, script, host) => {
-      if (script !== 'client_keys') return
+      if (!script.startsWith('client_keys')) return
       return data.test(w.keysOf(host)!) ? `/pg/main/config\n/pg/main/initialize\n${end}` : end
     },
   })
   return w
 }
 
-/** This shell function finds Patroni clusters with these prefixes. */
-const answering = (reader: string, prefixes: string[]) =>
+/** The search finds Patroni clusters with these prefixes. */
+const answering = (prefixes: string[], end = 'complete') =>
   restorable(3, () => {}, {
     output: (_, script) =>
-      script.startsWith(reader)
-        ? `${prefixes.map(at => `${at}config\n${at}initialize\n`).join('')}complete`
+      script.startsWith('client_keys')
+        ? `${prefixes.map(at => `${at}config\n${at}initialize\n`).join('')}${end}`
         : undefined,
   })
 
@@ -67,10 +67,10 @@ test('a restore names Patroni unless the keys show that Patroni does not use the
   large.used = 2e9
   assert.doesNotMatch(await eventsOf(down), /restart patroni/i, 'the restored keys show it')
   assert.match(down.asked[0]!, CONDITIONAL)
-  for (const w of [large, adopted(/none/, 'incomplete')]) {
-    assert.match(await eventsOf(w), ORDER)
-    assert.match(w.asked[0]!, CONDITIONAL)
-  }
+  assert.doesNotMatch(await eventsOf(large), /patroni/i)
+  const unread = adopted(/none/, 'incomplete')
+  assert.match(await eventsOf(unread), ORDER)
+  assert.match(unread.asked[0]!, CONDITIONAL)
 })
 
 test('the old keys that choose a primary are deleted after the replicas stop, and before the primary restarts', async () => {
@@ -91,15 +91,16 @@ test('the old keys that choose a primary are deleted after the replicas stop, an
 })
 
 test('the steps name each Patroni cluster in the restored data, and have a placeholder if some may be missing', async () => {
-  const large = answering('patroni_keys', ['/service/pg/'])
+  const large = answering(['/pg/main/'])
   large.used = 2e9
   const many = Array.from({ length: 21 }, (_, at) => `/pg/${at}/`)
   for (const [w, expected] of [
-    [answering('client_keys', ['/a/b/', '/c/d/', '/$(id)/']), ['/a/b/', '/c/d/']],
+    [answering(['/a/b/', '/c/d/', '/$(id)/']), ['/a/b/', '/c/d/']],
     [adopted(/^old/), []],
     [adopted(/none/, 'incomplete'), ['/NAMESPACE/SCOPE/']],
-    [large, ['/service/pg/', '/NAMESPACE/SCOPE/']],
-    [answering('client_keys', many), [...many.slice(0, 20), '/NAMESPACE/SCOPE/']],
+    [large, ['/pg/main/']],
+    [answering(['/service/pg/'], 'incomplete'), ['/service/pg/', '/NAMESPACE/SCOPE/']],
+    [answering(many), [...many.slice(0, 20), '/NAMESPACE/SCOPE/']],
   ] as const)
     assert.deepEqual((await eventsOf(w)).match(/(?<= del )\S+(?=\$key)/g) ?? [], expected)
 })
@@ -136,7 +137,7 @@ test('a restore names Debian’s unit with each stop of Patroni, and checks the 
 test('with several Patroni clusters, no step stops the primary of another cluster', async () => {
   const SEVERAL = /several Patroni clusters.*its own unit and primary.*systemctl stop patroni/
   for (const prefixes of [['/a/b/'], ['/a/b/', '/a/c/']]) {
-    const w = answering('client_keys', prefixes)
+    const w = answering(prefixes)
     await w.restore(RESTORE)
     for (const advice of [w.events, w.next()].map(one => JSON.stringify(one))) {
       assert.equal(SEVERAL.test(advice), prefixes.length > 1)

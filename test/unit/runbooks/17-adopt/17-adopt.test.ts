@@ -115,7 +115,7 @@ test('--from appends to an inventory, and leaves it unchanged if that is impossi
 
 test('Patroni is found at the endpoint of the unmanaged etcd', async () => {
   const w = unmanaged(DEBIAN, {
-    'patroni_keys /service/ etcdctl_with': '/service/pg/initialize\n/service/pg/config\ncomplete',
+    'client_keys /service/ etcdctl_with': '/service/pg/initialize\n/service/pg/config\ncomplete',
     'patroni_values /service/pg/ etcdctl_with': '{}\n{"kvs":[{}]}',
   })
   await w.run(adopt, ['--dry-run'])

@@ -260,7 +260,7 @@ test('the clients of the only load balancer are named, and Patroni among them mu
     site(
       {
         'lb1 output connected': `${address}:4000`,
-        'etcd1 output patroni_keys': '/service/pg/initialize\n/service/pg/config\ncomplete',
+        'etcd1 output client_keys': '/service/pg/initialize\n/service/pg/config\ncomplete',
         'etcd1 output patroni_values': `{}\n${JSON.stringify({ kvs: [node] })}`,
       },
       ONE,
@@ -274,7 +274,7 @@ test('the clients of the only load balancer are named, and Patroni among them mu
 
 test('keys of Patroni that cannot be read are a warning before the only load balancer reboots', async () => {
   const w = await site(
-    { 'lb1 output connected': '10.0.0.77:4000', 'etcd1 output patroni_keys': '/service/x' },
+    { 'lb1 output connected': '10.0.0.77:4000', 'etcd1 output client_keys': '/service/x' },
     ONE,
   )
   await w.run(reboot, ['--limit=lb1'])

@@ -67,7 +67,6 @@ export const SAMPLES: Record<string, string> = {
     'complete',
   ].join('\n'),
   client_keys: [...Object.keys(PATRONI), '/a/plugin_metadata/', 'complete'].join('\n'),
-  patroni_keys: [...Object.keys(PATRONI), 'complete'].join('\n'),
   patroni_values: patroniAnswer(PATRONI, 'patroni_values /service/main/ etcdctl')!,
 }
 
@@ -75,13 +74,13 @@ export const SAMPLES: Record<string, string> = {
 export const pick = (...parts: string[]) => Object.fromEntries(parts.map(part => [part, SAMPLES[part]]))
 
 export const CLIENTS = {
-  ...pick('users_and_roles', 'client_keys', 'patroni_keys', 'patroni_values'),
+  ...pick('users_and_roles', 'client_keys', 'patroni_values'),
   login_error: '',
   'change etcdctl': {},
 }
 
 export const FAULTS = {
-  ...pick('open_files', 'etcdctl_error', 'patroni_keys', 'patroni_values', 'df -Pk', '/etc/fstab'),
+  ...pick('open_files', 'etcdctl_error', 'client_keys', 'patroni_values', 'df -Pk', '/etc/fstab'),
   'etcd2 output member_status': 'timeout',
   'etcd1 output probe_ports': '10.0.0.21/2379 refused\n10.0.0.12/2379 refused\n10.0.0.12/2380 filtered',
   'output ss -Hltnp': 'LISTEN 0 128 0.0.0.0:2379 0.0.0.0:* users:(("etcd",pid=7,fd=3))',

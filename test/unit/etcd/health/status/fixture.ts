@@ -113,7 +113,7 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
   }
   const outputs = {
     'df -Pk': 'overlay 100 25 75 25% /',
-    patroni_keys: 'complete',
+    client_keys: 'complete',
     haproxy_backends: 'etcd1 UP\netcd2 UP\netcd3 UP',
     auth_state: 'on',
     read_through: '',

@@ -94,7 +94,7 @@ const patroni = (values: Record<string, object>): Overrides => {
   const keys = Object.fromEntries(entries.map(([key, value]) => [`/service/main/${key}`, value]))
   return {
     outputs: {
-      patroni_keys: patroniAnswer(keys, 'patroni_keys'),
+      client_keys: patroniAnswer(keys, 'client_keys'),
       patroni_values: patroniAnswer(keys, 'patroni_values /service/main/ etcdctl'),
     },
   }
