@@ -12,19 +12,6 @@ const value = (type: number, ...parts: Buffer[]): Buffer => {
   return Buffer.concat([Buffer.from([type]), head, body])
 }
 
-/** Decodes consecutive DER values. */
-const valuesIn = (der: Buffer): { type: number; body: Buffer }[] => {
-  const found = []
-  for (let at = 0; at < der.length; ) {
-    const lengthBytes = Math.max(0, der[at + 1]! - 0x80)
-    const from = at + 2 + lengthBytes
-    const to = from + (lengthBytes ? der.readUIntBE(at + 2, lengthBytes) : der[at + 1]!)
-    found.push({ type: der[at]!, body: der.subarray(from, to) })
-    at = to
-  }
-  return found
-}
-
 /** A CRL cannot have a comment, so this date identifies a managed CRL. */
 export const CRL_DATE = '260101000000Z'
 const FIXED_DATE = value(TYPE.time, Buffer.from(CRL_DATE))
@@ -45,17 +32,31 @@ export const encodeCrl = (serials: string[]): Buffer => {
   return value(TYPE.sequence, content, ECDSA_WITH_SHA256, value(TYPE.bits, Buffer.from([0])))
 }
 
-/** The serial numbers in a CRL, in upper-case hexadecimal. @throws Error if it is not a CRL */
+/** The serial numbers of the whole entries, in upper-case hexadecimal. It also finds them in a damaged CRL. */
+export const serialsIn = (list: Buffer): string[] => {
+  const serials = []
+  // An entry is a sequence that starts with an integer and a time.
+  for (let at = list.indexOf(TYPE.sequence); at >= 0; at = list.indexOf(TYPE.sequence, at + 1)) {
+    const [type, length] = list.subarray(at + 2)
+    if (type !== TYPE.integer || !length) continue
+    const end = at + 4 + length
+    if (list[end] === TYPE.time && list[end + 1] === CRL_DATE.length)
+      serials.push(
+        list
+          .toString('hex', at + 4, end)
+          .toUpperCase()
+          .replace(/^00(?=.)/, ''),
+      )
+  }
+  return serials
+}
+
+/** Like `serialsIn`. @throws Error if the CRL is damaged */
 export const decodeCrl = (list: Buffer): string[] => {
-  const [content] = valuesIn(valuesIn(list)[0]!.body)
-  // The entries follow the version, the signature algorithm and the issuer.
-  const entries = valuesIn(content!.body)
-    .slice(3)
-    .find(({ type }) => type === TYPE.sequence)
-  return valuesIn(entries?.body ?? Buffer.alloc(0)).map(({ body }) =>
-    valuesIn(body)[0]!
-      .body.toString('hex')
-      .toUpperCase()
-      .replace(/^00(?=.)/, ''),
-  )
+  const serials = serialsIn(list)
+  // In a CRL of another tool, only the outer length is checked.
+  const content = list.subarray(2 + Math.max(0, (list[1] ?? 0) - 0x80))
+  const expected = list.includes(CRL_DATE) ? encodeCrl(serials) : value(TYPE.sequence, content)
+  if (!expected.equals(list)) throw new Error('the CRL is damaged')
+  return serials
 }

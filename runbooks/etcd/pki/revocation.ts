@@ -13,7 +13,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
 import { advertisedEndpoints } from './advertised.ts'
 import { inspectCertificate } from './certificate.ts'
-import { CRL_DATE, decodeCrl, encodeCrl } from './crl.ts'
+import { CRL_DATE, decodeCrl, encodeCrl, serialsIn } from './crl.ts'
 import { clientCertificates, LOCAL_RECORD, REVOKED, revokedLocally } from './local-record.ts'
 
 /** The operator has revoked a certificate that this host still uses. */
@@ -76,23 +76,25 @@ export const saveRevocations = async ({ cluster, options }: Run, added: string[]
 }
 
 /**
- * A member's CRL only grows. It gets `revoked`, what a majority refuses, and the operator's revocations that have reached
- * any member. The first CRL of a cluster gets all of the operator's revocations, and those of `saveRevocations`.
+ * A member's CRL only grows. It gets `revoked`, what a majority refuses, and the revocations in the PKI directory that have
+ * reached any member. The first CRL of a cluster gets all of those. A damaged CRL may have had any of the operator's.
  */
 export const revocationList = async (host: Host, revoked: string[] = []): ReturnType<Resource> => {
   const { cluster } = host
-  const [own = [], agreed, crls] = await Promise.all([
-    readCrl(host),
+  const [base64 = '', isDamaged, agreed, crls] = await Promise.all([
+    crlAsBase64(host),
+    hasDamagedCrl(host),
     revokedOnMembers(cluster),
     readCrls(cluster),
     host.file(revokedFile), // for the comparison below, in the same round trip
   ])
-  const begun = revokedLocally(cluster).filter(
-    serial => !crls.length || crls.some(crl => crl.includes(serial)),
-  )
-  const saved = crls.length ? [] : readCrlCopy(cluster)
-  const all = [...new Set([...own, ...agreed, ...begun, ...saved, ...revoked])].sort()
+  const found = Buffer.from(base64, 'base64')
+  const [own, local, onAnyMember] = [serialsIn(found), revokedLocally(cluster), new Set(crls.flat())]
+  const begun = [...local, ...readCrlCopy(cluster)].filter(serial => !crls.length || onAnyMember.has(serial))
+  const all = [...new Set([...own, ...agreed, ...begun, ...(isDamaged ? local : []), ...revoked])].sort()
   const change = await file(revokedFile, encodeCrl(all), { hideDiff: true, marker: CRL_DATE })(host)
+  // The damage can include the marker. Only another tool writes PEM.
+  if (change && isDamaged && !found.includes('X509 CRL')) change.refusalWithoutAdopt = undefined
   // A CRL is binary, and has only the serial number of each certificate.
   const asText = (serials: string[]) => serials.map(serial => `revoked serial number ${serial}\n`).join('')
   const text = asText(all)

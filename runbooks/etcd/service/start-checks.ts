@@ -75,7 +75,7 @@ export const unusableRevocationList = async (member: Member) => {
   if (found && !isDamaged) return
   return refused(`its list of revoked certificates is ${found ? 'damaged' : 'missing'}`, {
     because: 'without this list, etcd refuses all clients',
-    next: [found && onHost(member, `mv ${revokedFile} ${revokedFile}.damaged`), installCertificates(member)],
+    next: ['write it again:', installCertificates(member)],
   })
 }
 

@@ -3,12 +3,14 @@ import { X509Certificate } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
+import pki from '../../../../runbooks/05-pki.ts'
+import { pair, revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
-import { decodeCrl, encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { CRL_DATE, decodeCrl, encodeCrl, serialsIn } from '../../../../runbooks/etcd/pki/crl.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
-import { revokedLocally } from '../../../../runbooks/etcd/pki/local-record.ts'
+import { retire, revokedLocally } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { revocationList, revokedButInUse } from '../../../../runbooks/etcd/pki/revocation.ts'
+import { secured } from '../../runbooks/promises/fixture.ts'
 import { fakeCluster } from '../../simulation/fake-hosts.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -92,4 +94,49 @@ test('the diff of a CRL has the serial numbers', async () => {
   const { members } = await fakeCluster(cluster(temporaryFolder()), () => answer)
   const change = await revocationList(members[0]!, ['80AB'])
   assert.match(change!.diff!, /\n revoked serial number 4711\n\+revoked serial number 80AB\n$/)
+})
+
+const SERIALS = ['41', '8B', '7C'].map(byte => byte.repeat(16)).sort()
+
+test('a CRL that is cut off, longer or overwritten is damaged, and its whole entries can still be read', () => {
+  const whole = encodeCrl(SERIALS)
+  for (let length = 0; length < whole.length; length++) {
+    const cut = whole.subarray(0, length)
+    assert.throws(() => decodeCrl(cut))
+    assert.deepEqual(serialsIn(cut), SERIALS.slice(0, serialsIn(cut).length))
+  }
+  const zeroed = Buffer.from(whole).fill(0, 0, 30)
+  // The second list has an entry without a number.
+  for (const list of [zeroed, encodeCrl(['', ...SERIALS]), Buffer.concat([whole, Buffer.from('\n')])]) {
+    assert.throws(() => decodeCrl(list))
+    assert.deepEqual(serialsIn(list), SERIALS)
+  }
+})
+
+test('a CRL of another tool can be read', () => {
+  const other = Buffer.from(
+    encodeCrl(SERIALS).toString('latin1').replaceAll(CRL_DATE, '250607080910Z'),
+    'latin1',
+  )
+  assert.deepEqual(decodeCrl(other), SERIALS)
+  assert.throws(() => decodeCrl(other.subarray(0, -1)))
+})
+
+test('05-pki repairs a damaged CRL from its remains, from pki/ and from the other members', async () => {
+  const w = await secured()
+  const [, retired, saved] = SERIALS as [string, string, string]
+  retire(w.demo, [{ kind: 'client', name: 'billing', serial: retired }])
+  writeFileSync(join(w.demo.pki.directory, 'revoked-serials'), `${saved}\n`)
+  w.write('etcd2', revokedFile, encodeCrl([saved]).toString('latin1'))
+  for (const [length, expected] of [
+    [70, SERIALS],
+    [9, [retired, saved]],
+    [0, [retired, saved]],
+  ] as const) {
+    w.write('etcd1', revokedFile, encodeCrl(SERIALS).toString('latin1', 0, length))
+    await w.run(pki, ['--limit', 'etcd1'])
+    assert.deepEqual(decodeCrl(Buffer.from(w.on('etcd1').files.get(revokedFile)!.text!, 'latin1')), expected)
+  }
+  w.write('etcd1', revokedFile, '-----BEGIN X509 CRL-----')
+  await assert.rejects(w.run(pki), { exit: 5, message: /was not written by these runbooks/ })
 })
