@@ -9,7 +9,7 @@ stored_keys() { # prints keys that show a program, including deleted keys; the l
     -lname '*/member/snap/db' -o -lname '*/member/snap/db (deleted)' | head -n 1)
   ends=$(printf '/%s\020\n' initialize namespaces/default namespaces/kube-system)
   {
-    timeout --foreground 20 grep -azF -e "$ends" -e /plugin_metadata/ -- "$fd" || [ $? = 1 ] && printf '\ncomplete\n'
+    timeout 20 grep -azF -e "$ends" -e /plugin_metadata/ -- "$fd" || [ $? = 1 ] && printf '\ncomplete\n'
   } | tr '\0' '\n' | sed -nE '
     $ { /^complete$/p; }
     s,^[\x80-\xff]?.((/[^[:cntrl:]]{0\,200})?/(initialize|namespaces/(default|kube-system)))\x10.*,\1,p
