@@ -1,19 +1,24 @@
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { asWord } from '../../../lib/steps/answers.ts'
+import { asWord, isPath } from '../../../lib/steps/answers.ts'
 import { onAll, reachable } from '../../../lib/steps/host.ts'
-import { execWords, unitLines } from '../config/formats.ts'
+import { listed } from '../../../lib/util/text.ts'
+import { execWords, readEnvironment, unitLines } from '../config/formats.ts'
+import { dataLosingIn } from '../config/harms.ts'
 import { UNIT } from '../inventory/paths.ts'
 import type { Member } from './state.ts'
 
 /** Prints the variables that systemd passes to every service, and the drop-ins of etcd.service. */
 const OVERRIDES = `systemctl show -p Environment || [ ! -d /run/systemd/system ] || read_failed systemctl
-for file in /etc/systemd/system/${UNIT}.d/*.conf /run/systemd/system/${UNIT}.d/*.conf \\
-  /usr/lib/systemd/system/${UNIT}.d/*.conf /etc/systemd/system/service.d/*.conf; do
-  [ ! -f "$file" ] || { printf '== %s\\n' "$file"; cat "$file"; } || read_failed cat
+for top in /etc/systemd/system /run/systemd/system /usr/local/lib/systemd/system /usr/lib/systemd/system; do
+  for file in "$top/${UNIT}.d"/*.conf "$top/service.d"/*.conf; do
+    [ ! -f "$file" ] || { printf '\\n== %s\\n' "$file"; cat "$file"; } || read_failed cat
+  done
 done`
 
-const SETTING = /^(ExecStart=|EnvironmentFile=.|(Pass)?Environment=.*\bETCD_)/
+/** Whether a line of a unit can give etcd a setting. */
+export const passesSettings = (line: string): boolean =>
+  /^(ExecStart=|EnvironmentFile=.|(Pass)?Environment=.*\bETCD_)/.test(line)
 /** Lines that keep etcd's log out of `journalctl -u etcd` (systemd.exec(5)). */
 const HIDES_LOG =
   /^(Standard(Output|Error)=(null|file:|append:|truncate:)|LogNamespace=.|LogLevelMax=(?!info|debug|[67]|$))/
@@ -31,14 +36,37 @@ const overridesIn = (output = '') => {
   ]
 }
 
+/** The settings that can lose data in a line, or in the environment file that it names. */
+const dataLosingAt = async (member: Member, line: string): Promise<string[]> => {
+  const [, path] = /^EnvironmentFile=-?(.*)/.exec(line) ?? []
+  const variables = isPath(path) ? readEnvironment((await member.text(path)) ?? '') : {}
+  return dataLosingIn([line, ...Object.keys(variables)].join())
+}
+
 const conflictsOn = async (member: Member) => {
   const { name, address, cluster, unmanaged, output } = member
   const lines = overridesIn(await output(OVERRIDES))
-  const overrides = lines.filter(({ line }) => SETTING.test(line))
-  // With a configuration file, etcd ignores all variables.
-  const conflicts = overrides.filter(
-    ({ line }) => cluster.etcd.style !== 'file' || line.startsWith('ExecStart='),
+  const overrides = await Promise.all(
+    lines
+      .filter(({ line }) => passesSettings(line))
+      .map(async one => ({ ...one, losing: await dataLosingAt(member, one.line) })),
   )
+  // With a configuration file, etcd ignores all variables.
+  const ignoresVariables =
+    cluster.etcd.style === 'file' && (!member.hasManagedUnit || member.style === 'file')
+  const conflicts = overrides.filter(({ line }) => !ignoresVariables || line.startsWith('ExecStart='))
+  const harmful = conflicts.find(({ losing }) => losing.length)
+  if (harmful && !unmanaged)
+    return refused(`${name} gets ${listed(harmful.losing)} from ${harmful.where}`, {
+      kind: 'harmful-setting',
+      host: `${name} (${address})`,
+      output: harmful.line,
+      because: 'such a setting can lose acknowledged writes',
+      next: [
+        `remove the ${harmful.line.split('=')[0]} lines from ${harmful.where}. Then load the unit again:`,
+        onHost(member, 'systemctl daemon-reload'),
+      ],
+    })
   if (conflicts[0])
     return refused(`${name} has conflicting settings in ${conflicts[0].where}`, {
       host: `${name} (${address})`,
@@ -71,9 +99,11 @@ const conflictsOn = async (member: Member) => {
       }),
     )
   if (unmanaged) return [...hiddenLog, ...newOwners]
-  const ignored = overrides.map(({ where, line }) =>
+  const ignored = overrides.map(({ where, line, losing }) =>
     warning(`${name}: etcd ignores “${line}” in ${where}, because it has a configuration file`, {
-      next: 'move that setting to etcd.config in the inventory',
+      next: losing.length
+        ? `remove that line: ${listed(losing)} can lose acknowledged writes`
+        : 'move that setting to etcd.config in the inventory',
     }),
   )
   return [...ignored, ...hiddenLog, ...newOwners]

@@ -1,0 +1,153 @@
+import { resolve } from 'node:path'
+import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
+import { asWord, isPath } from '../../../lib/steps/answers.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesOf, listed } from '../../../lib/util/text.ts'
+import type { Flags, TlsPhase } from '../config/etcd-yaml.ts'
+import { commandOf, flagsOf, parseUnmanagedConfig, unitLines } from '../config/formats.ts'
+import { dataLosingIn, dataLosses, type Harm, openings, otherDirectories } from '../config/harms.ts'
+import { STYLES } from '../config/styles.ts'
+import { configFile, dataDirectory, environmentFile, UNIT, unitFile } from '../inventory/paths.ts'
+import { conflictingSettings, passesSettings } from './conflicting-settings.ts'
+import { type Member, tlsPhaseFor } from './state.ts'
+
+// What the next start of etcd would do with the files on the host. They may have been edited by hand.
+
+/** The settings that etcd would read. Undefined if their file is missing or invalid. */
+export const nextSettings = ({ settings, settingsTexts, style }: Member): Flags | undefined => {
+  const text = settingsTexts[configFile]
+  if (style !== 'file' || text === undefined) return settings
+  const config = parseUnmanagedConfig(text)
+  return config && flagsOf(config)
+}
+
+/** The phase that the runbooks gave the member. A migration also advertises its http URLs, and an edit does not. */
+export const intendedPhase = (member: Member): TlsPhase =>
+  member.tlsPhase === '2-peer-tls' && !member.settings?.['advertise-client-urls']?.includes('http:')
+    ? 'tls'
+    : tlsPhaseFor(member, !Object.values(nextSettings(member) ?? {}).some(value => value.includes('https:')))
+
+/** The harmful keys in the member's file with settings. */
+export const harmsOf = (member: Member): Harm[] => {
+  const settings = member.hasManagedUnit ? nextSettings(member) : undefined
+  if (!settings?.['name']) return []
+  const input = { cluster: member.cluster, member, phase: intendedPhase(member) }
+  return [...dataLosses(settings), ...otherDirectories(settings, input), ...openings(settings, input)]
+}
+
+/** A directory that the settings name instead of the inventory's, unless it is known to have no data. */
+export const dataElsewhere = async (member: Member): Promise<string | undefined> => {
+  const keys = harmsOf(member).map(({ key }) => key)
+  const settings = nextSettings(member) ?? {}
+  // etcd's defaults. A relative path starts at the unit's working directory.
+  const data = resolve(
+    dataDirectory(member.cluster, member),
+    settings['data-dir'] || `${settings['name']}.etcd`,
+  )
+  const wal = resolve(dataDirectory(member.cluster, member), settings['wal-dir'] || `${data}/member/wal`)
+  const paths = [keys.includes('data-dir') && `${data}/member`, keys.includes('wal-dir') && wal]
+  for (const path of paths) if (path && (!isPath(path) || (await member.file(path)))) return asWord(path)
+}
+
+/** The lines of the unit that pass other settings to etcd than its style has. */
+const foreignLines = ({ settingsTexts, style }: Member): string[] => {
+  const unit = settingsTexts[unitFile] ?? ''
+  const words = commandOf(unit).slice(1).join(' ')
+  const isOwn = (line: string) =>
+    line.startsWith('ExecStart=')
+      ? style === 'flags' || words === (style === 'file' ? `--config-file ${configFile}` : '')
+      : line === `EnvironmentFile=${environmentFile}`
+  return unitLines(unit).filter(line => passesSettings(line) && !isOwn(line))
+}
+
+/** Why only a whole new file repairs the settings, as words that follow the member's name. */
+export const uncheckableFile = (member: Member): string | undefined => {
+  if (!member.hasManagedUnit || member.hasUnverifiedChange) return
+  const { path } = STYLES[member.style ?? 'file']
+  const lines = foreignLines(member)
+  if (lines.length) return `has ${listed(dataLosingIn(lines.join())) || 'settings of its own'} in ${unitFile}`
+  if ((member.hasData || member.isActive) && !nextSettings(member)?.['name'])
+    return `has no valid settings in ${path}`
+  const keys = harmsOf(member).map(({ key }) => key)
+  if (keys.length && !member.settingsTexts[path]!.includes(MANAGED))
+    return `has ${listed(keys)} in ${path}, which these runbooks did not write`
+}
+
+/** systemd would still start etcd with the settings of a drop-in or a unit that has changed since. */
+export const hasStaleUnit = async (member: Member): Promise<boolean> => {
+  const { service, settingsTexts, style, hasManagedUnit, hasUnverifiedChange } = member
+  if (service.NeedDaemonReload !== 'yes' || !hasManagedUnit || hasUnverifiedChange) return false
+  const properties = 'ExecStart,Environment,EnvironmentFiles'
+  const loaded = await member.output(sh`systemctl show -p ${properties} ${UNIT} || read_failed systemctl`)
+  return linesOf(loaded).some(line =>
+    line.startsWith('ExecStart=')
+      ? !line.includes(` argv[]=${commandOf(settingsTexts[unitFile] ?? '').join(' ')} ; `)
+      : style !== 'file' &&
+        /^Environment(=.*\bETCD_|Files=.)/.test(line) &&
+        !line.startsWith(`EnvironmentFiles=${environmentFile} `),
+  )
+}
+
+const byHand = (member: Member): string => {
+  const edits = harmsOf(member).map(({ key, right }) =>
+    right === undefined ? `remove ${key}` : `set ${key} to ${asWord(right)}`,
+  )
+  const reload = member.style === 'flags' ? '. Then run systemctl daemon-reload there' : ''
+  return `edit ${STYLES[member.style!].path} on ${member.name}: ${listed(edits)}${reload}`
+}
+
+/** 04-cluster refuses a cluster that has split, or that another runbook has left half done. */
+const repairAdvice = (member: Member): Advice => {
+  const { members, lists } = member.cluster
+  const isWhole =
+    lists.length < 2 &&
+    lists.every(list => list.members.length === members.length) &&
+    members.every(one => !one.operationMarker)
+  return isWhole || !harmsOf(member).length
+    ? runbookCommand('04-cluster', '--limit', member.name)
+    : byHand(member)
+}
+
+/** The part of `harmfulSettings` that only the operator can repair: a drop-in, or data in another directory. */
+export const unrepairableSettings = async (member: Member): Promise<Problem | undefined> => {
+  if (!member.hasManagedUnit) return
+  const [conflicts, elsewhere] = await Promise.all([conflictingSettings([member]), dataElsewhere(member)])
+  if (!elsewhere) return conflicts.find(({ level }) => level === 'fail')
+  return refused(`The settings of ${member.name} name the data in ${elsewhere}, but the inventory does not`, {
+    kind: 'harmful-setting',
+    because: 'one of the two directories may be outdated',
+    next: [
+      'if the inventory has a new etcd.dataBase or etcd.walBase, undo that edit.',
+      `Otherwise stop etcd, and move the current data to the directory of the inventory. Then ${byHand(member)}`,
+    ],
+  })
+}
+
+/** The next start of etcd on this member could lose data or open a port, or has settings that cannot be checked. */
+export const harmfulSettings = async (member: Member): Promise<Problem | undefined> => {
+  if (!member.hasManagedUnit) return
+  const { name, style = 'file' } = member
+  const { path } = STYLES[style]
+  const [unrepairable, isStale] = await Promise.all([unrepairableSettings(member), hasStaleUnit(member)])
+  if (unrepairable) return unrepairable
+  const refuse = (what: string, because: string, next = repairAdvice(member)) =>
+    refused(`${name} ${what}`, { kind: 'harmful-setting', because, next })
+
+  const isRewritten = (file: string) => member.wouldChange(`file ${file}`)
+  const harms = harmsOf(member)
+  if (harms.length && !isRewritten(path)) {
+    const keys = harms.map(({ key, right }) => (right === undefined ? key : `a wrong ${key}`))
+    return refuse(`has ${listed(keys)} in ${path}`, `with these settings, etcd ${harms[0]!.effect}`)
+  }
+  const uncheckable = uncheckableFile(member)
+  if (uncheckable && ![path, unitFile].some(isRewritten))
+    return refuse(uncheckable, 'its next start could fail, lose data or open a port')
+  if (isStale && !member.wouldChange(`unit ${UNIT}`))
+    return refuse(
+      `has a changed ${UNIT} that systemd has not loaded`,
+      'etcd would start with settings that are no longer in the files',
+      onHost(member, 'systemctl daemon-reload'),
+    )
+}
