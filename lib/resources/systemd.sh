@@ -13,7 +13,7 @@ is_retrying() { # UNIT FILE...: whether it waits for its automatic restart, or i
   started=/run/systemd/units/invocation:$1
   shift
   case ${state-} in
-    *' SubState=auto-restart '*) ;;
+    *' SubState=auto-restart'*) ;;
     *' ActiveState=activating '*) [ $# -gt 0 ] && [ "$(find "$@" -newercm "$started" 2>/dev/null)" ] ;;
     *) return 1 ;;
   esac

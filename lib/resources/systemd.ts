@@ -1,5 +1,9 @@
+import type { Unit } from '../ssh/batch.ts'
 import type { Resource } from '../steps/ensure.ts'
 import { type Script, sh, withCleanup } from '../steps/script.ts'
+
+/** The process has exited, and systemd will start it again. Since version 254, that also has the state `auto-restart-queued`. */
+export const waitsForRestart = ({ SubState = '' }: Unit): boolean => SubState.startsWith('auto-restart')
 
 /** A unit that is loaded as it is on disk. The command `enable` runs unless the unit is enabled. */
 export const unit =

@@ -44,7 +44,7 @@ read_unit_state() { # UNIT: sets $state and $restarts
 has_failed() { # [EARLIER_RESTARTS]: whether the unit in $state has exited or was restarted; not while a job is pending
   case $state in
     *' Job='[0-9]*) return 1 ;;
-    *' SubState=failed '* | *' SubState=auto-restart '* | *' SubState=dead '*) return 0 ;;
+    *' SubState=failed '* | *' SubState=auto-restart'* | *' SubState=dead '*) return 0 ;;
   esac
   [ "$restarts" != "${1-0}" ]
 }
