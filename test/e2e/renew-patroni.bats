@@ -24,7 +24,7 @@ teardown_file() { lab_down; }
 # renew [NODES]: runs the example with the lab's paths. With nodes, its line for Patroni is active
 renew() {
   sed "s,^cd .*,cd $ROOT,; s,/srv/etcd/hosts.yaml,$INVENTORY,; s,/srv/etcd,$ROOT/test/lab,; s,ssh -o,ssh -F $LAB_KEYS/config -o,
-    ${RELOAD:+s,systemctl reload patroni,$RELOAD,}
+    ${RELOAD:+s,systemctl restart,$RELOAD,}
     ${1:+s,^# hand_out demo\\(.*\\)root@pg1 root@pg2,hand_out $LAB\\1$1,}" "$ROOT/examples/renew-certificates.sh" >"$BATS_TEST_TMPDIR/renew"
   sh "$BATS_TEST_TMPDIR/renew"
 }

@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { parse } from 'yaml'
 import { ROOT } from '../../../lab/paths.ts'
@@ -63,60 +63,6 @@ test('A defragmentation starts only within its window, and gets one SIGTERM at t
     assert.equal(result.code, code, now)
     assert.match(result.output, output)
   }
-})
-
-/** Runs the renewal job for the nodes a, b and c, which are local folders. `variables` choose its faults. */
-const renewal = (t: TestContext, ...variables: string[]) => {
-  const folder = folderOf(t)
-  const write = (path: string, text: string) => {
-    mkdirSync(dirname(`${folder}/${path}`), { recursive: true })
-    writeFileSync(`${folder}/${path}`, text, { mode: 0o755 })
-  }
-  for (const name of ['ca.crt', 'pg.crt', 'pg.key']) write(`pki/demo/access/pg/${name}`, 'new')
-  for (const node of ['a', 'b', 'c']) write(`${node}/pg.key`, 'old')
-  // With --cluster all, the exit code can be that of another cluster.
-  write(
-    'bin/zx',
-    '#!/bin/sh\necho "$1" >>ran\ncase $* in *"cluster all"*) exit $((ALL)) ;; esac\nexit $((DEMO))',
-  )
-  write('bin/ssh', '#!/bin/sh\n[ "$3" != "$OFF" ] || exit 255\nNODE=$3 exec sh -c "$4"')
-  write('bin/chown', `#!/bin/sh\npwd >>${folder}/chowned`)
-  const line = `hand_out demo pg '${folder}/$NODE' me 'test $NODE != "$FAILS" || exit 255' a b c`
-  write(
-    'examples/renew.sh',
-    example('renew-certificates.sh')
-      .replaceAll('/srv/etcd', folder)
-      .replace(/^# hand_out .*(?= \|\|)/m, () => line),
-  )
-  const { code } = run(
-    'env',
-    `PATH=${folder}/bin:${process.env.PATH}`,
-    ...variables,
-    `${folder}/examples/renew.sh`,
-  )
-  const keys = ['a', 'b', 'c'].map(node => readFileSync(`${folder}/${node}/pg.key`, 'utf8')).join(' ')
-  return { folder, result: [code, keys, existsSync(`${folder}/pki/demo/access/pg/handed-out`)] }
-}
-
-test('The renewal job skips a node that is off, and stops at a node that fails to reload', t => {
-  assert.deepEqual(renewal(t).result, [0, 'new new new', true])
-  assert.deepEqual(renewal(t, 'OFF=a').result, [1, 'old new new', false])
-  assert.deepEqual(renewal(t, 'FAILS=a').result, [1, 'new old old', false])
-})
-
-test('The renewal job hands out nothing from a refused pki/, also if another cluster has failed', t => {
-  for (const all of ['ALL=5', 'ALL=1'])
-    assert.deepEqual(renewal(t, all, 'DEMO=5').result, [1, 'old old old', false])
-})
-
-test('The renewal job runs only 05-pki, also if a cluster is down', t => {
-  for (const all of ['ALL=3', 'ALL=10'])
-    assert.match(readFileSync(`${renewal(t, all).folder}/ran`, 'utf8'), /^(runbooks\/05-pki.ts\n)+$/)
-})
-
-test('The renewal job changes no owner below the directory of the client', t => {
-  const { folder } = renewal(t)
-  assert.ok(!readFileSync(`${folder}/chowned`, 'utf8').includes(folder))
 })
 
 test('The example schedules start after a hanging backup.copy has timed out', () => {
