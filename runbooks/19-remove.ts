@@ -30,6 +30,7 @@ import { hasBackupDirectory, unmountedBackups } from './etcd/cluster/mounts.ts'
 import { hasQuorum } from './etcd/cluster/quorum.ts'
 import { inspect, inspectMembers, leader, type Member } from './etcd/cluster/state.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
+import { purgeKeepsData } from './etcd/install/debian-package.ts'
 import { hostsOf } from './etcd/inventory/cluster.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { includedHosts } from './etcd/inventory/without.ts'
@@ -134,7 +135,10 @@ export default runbook(
     const firewall = { ...firewallService(run), confirm: undefined }
     await rolling('Remove the firewall rules', machines, noFirewall, firewall)
     await ensure('Remove managed files, restore replaced files', machines, noManagedFiles)
-    await ensure('Remove packages and package holds', machines, () => noManagedPackages)
+    await ensure('Remove packages and package holds', machines, host => [
+      ...(host.role === 'member' ? [purgeKeepsData] : []),
+      ...noManagedPackages,
+    ])
     await removeUser(run, machines)
 
     const finish = async (host: Host) => host.change`
@@ -321,7 +325,6 @@ async function showWhatStays({ cluster, hosts, members, options, table, report }
 
   const having = (path: string) => hostsWhere(reachable(members), member => member.file(path))
   const blocked = await having(paths.removedClusterDropIn)
-  const packaged = await having('/var/lib/dpkg/info/etcd-server.postrm')
   const gone = hosts.filter(host => host.unreachable)
   const backup = await lastBackup(cluster, await memberBackups(cluster))
   const replaced = [paths.unitFile, paths.configFile, paths.environmentFile, paths.profileFile]
@@ -334,8 +337,6 @@ async function showWhatStays({ cluster, hosts, members, options, table, report }
       warning(`Nothing was removed from ${names(gone)}`, {
         next: ['if a machine comes back, run:', runbookCommand('19-remove', '--skip-backup')],
       }),
-    packaged.length > 0 &&
-      warning(`Do not purge the package etcd-server on ${names(packaged)}. A purge deletes /var/lib/etcd.`),
     blocked.length > 0 &&
       notice(`The previous ${paths.UNIT} is back on ${names(blocked)}. This file keeps it from starting without data:
 ${paths.removedClusterDropIn}`),

@@ -85,15 +85,14 @@ all_crashed() { ! pids | grep -Fx "$1"; }
   all_serve
 }
 
-@test "D1: preflight warns of a leftover etcd-server package, until the printed command holds it" {
+@test "D1: a leftover etcd-server package is held, and its purge keeps the data" {
   on etcd1 sh -c 'apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Options::=--force-confold install etcd-server'
   eventually 90 all_serve
-  run -0 runbook 00-preflight
-  [[ $output == *'etcd-server is not held'* ]]
-  follow 'ssh .*apt-mark hold'
-  run -0 runbook 00-preflight
-  [[ $output != *'not held'* ]]
+  run -0 runbook 01-install
+  run -0 runbook 01-install --dry-run
   run ! on etcd1 apt-get -y purge etcd-server
-  # The package has closed /var/lib/etcd, so etcd crashes once within 30 s.
+  on etcd1 sh -c 'touch /var/lib/etcd/kept && apt-get -qq -y --allow-change-held-packages purge etcd-server'
+  on etcd1 sh -c 'test -e /var/lib/etcd/kept && id etcd'
+  run -0 runbook all --yes
   eventually 60 all_serve
 }

@@ -64,6 +64,11 @@ put_manifest() { # PATH
   switch_in "$1.new" "$1"
 }
 
+# Shown as: keep /var/lib/etcd and the user etcd if the package etcd-server is purged
+keep_data_on_purge() { # POSTRM: the command `:` does nothing
+  [ ! -e "$1" ] || sed -i -E 's,^([[:blank:]]*)(deluser |rm -rf /var/lib/etcd),\1: \2,' "$1"
+}
+
 # Prints `refreshed`, `manager NAME`, `installed NAME VERSION [DPKG_STATUS]` and `locked NAME`.
 # A lock is `etcd-0:3.5.16-1.el9.*` in dnf 4, and `name = "etcd"` in dnf 5.
 # shellcheck disable=SC2086 # each argument is a list of words

@@ -13,6 +13,7 @@ import { template } from '../config/template.ts'
 import { managedDirectory } from '../inventory/managed-directory.ts'
 import { manifestFile, packagedUnitDropIn, program, UNIT, unitDropInDirectory } from '../inventory/paths.ts'
 import { releaseOf } from '../inventory/releases.ts'
+import { KEEP_DATA_ON_PURGE } from './debian-package.ts'
 import { BINARIES, matchesRecordedChecksums } from './manifest.ts'
 
 /** Versions are the distribution's full versions, such as `3.4.23-4+b4`. */
@@ -108,7 +109,8 @@ const holdWithApt = (packages: Package[], reinstall: boolean) => {
   const flags = ['--allow-change-held-packages', '--allow-downgrades', ...(reinstall ? ['--reinstall'] : [])]
   return sh`
     ${aptInstall([...flags, ...packages.map(({ name, wanted }) => `${name}=${wanted}`)])}
-    retry_if_locked apt-mark hold -qq ${packages.map(({ name }) => name)}`
+    retry_if_locked apt-mark hold -qq ${packages.map(({ name }) => name)}
+    ${KEEP_DATA_ON_PURGE}`
 }
 
 /** `install` also downgrades. Locking is a plugin, which a minimal RHEL lacks (dnf-versionlock(8)). dnf 5 has it built in. */

@@ -77,7 +77,7 @@ const hasUnmanaged = (settings: string) => async (host: Host, name: string) =>
   !(await isManaged(host, settings)) &&
   !(await isAsPackaged(host, settings, name))
 
-/** etcd's packages stay installed. Debian's purge deletes /var/lib/etcd, and cleanup jobs purge removed packages. */
+/** etcd's packages stay installed, because the old setup may need them. */
 const unheldEtcd: Resource = async host => {
   const manifest = paths.manifestFile(host.cluster)
   if (!(await host.file(manifest))) return

@@ -17,6 +17,7 @@ import { refusesWrites } from '../../etcd/cluster/writes.ts'
 import { needrestartOverride } from '../../etcd/config/needrestart.ts'
 import { findingsOn } from '../../etcd/health/preflight/findings.ts'
 import { unownedCredentials } from '../../etcd/health/unowned-credentials.ts'
+import { harmlessDebianPackage } from '../../etcd/install/debian-package.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { readDrains } from '../../etcd/network/drain.ts'
@@ -39,6 +40,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host), dropInValues(host)]),
     ...loadBalancers.flatMap(host => [oldWorkers(host), unloadedFiles(host)]),
     ...hostsOf(cluster).map(host => needrestartOverride(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
+    ...members.map(host => compare(host, harmlessDebianPackage())),
     ...members.map(readCopyService),
     ...members.map(removalOfOldMetrics),
     otherDirectories(cluster),

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import { osPackage } from '../../../../lib/resources/packages.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
@@ -16,7 +16,9 @@ const demo = cluster({ version: '3.4.23' })
 demo.install.from = 'package'
 
 const TOOLS =
-  'install cat chmod cut dash date dirname grep head mkdir mv rm rmdir setsid sha256sum stat touch'.split(' ')
+  'install cat chmod cut dash date dirname grep head mkdir mv rm rmdir sed setsid sha256sum stat touch'.split(
+    ' ',
+  )
 const HOLD = 'systemd/system/etcd.service.d/etcd-runbooks-hold.conf'
 
 /** A host with one package manager. Each stub logs its arguments. */
@@ -26,6 +28,7 @@ const scene = (t: TestContext, programs: Record<string, string>, version = '3.4.
     '/usr/bin': 'work',
     '/var/lib/etcd-runbooks': 'state',
     '/opt/etcd': 'opt',
+    '/var/lib/dpkg/info': 'info',
   })
   mkdirSync(box.at('opt'))
   box.stub('sync', '')
@@ -209,3 +212,15 @@ for (const [manager, command, refresh] of [
     assert.deepEqual([called(), existsSync(at('run/packages-refreshed'))], [[refresh], true])
   })
 }
+
+test('after an installation, a purge of the package keeps the data and the user', async t => {
+  const { install, at, read } = scene(t, { 'apt-get': '', 'apt-mark': '' })
+  const script = (no: string) =>
+    `if [ "$1" = "purge" ]; then\n\t${no}deluser --system etcd || true\n\t${no}rm -rf /var/lib/etcd || true\nfi\n`
+  mkdirSync(at('info'))
+  writeFileSync(at('info/etcd-server.postrm'), script(''))
+  for (const _ of [1, 2]) {
+    await install()
+    assert.equal(read('info/etcd-server.postrm'), script(': '))
+  }
+})

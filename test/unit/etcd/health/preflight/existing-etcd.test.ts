@@ -86,19 +86,6 @@ test('a second active firewall is refused', async () => {
   assert.deepEqual(await found('off', 'firewalld\nufw'), [], 'nobody asks')
 })
 
-test("Debian's etcd-server is a warning until it is held, and after its removal", async () => {
-  const withState = (state: string) => ({ ...settled, prints: { 'etcd-server': state } })
-  for (const state of ['ii ', 'iU ']) {
-    const { level, because, next } = await onlyFinding({ etcd1: withState(state) })
-    assert.deepEqual([level, next], ['warn', 'ssh 10.0.0.11 apt-mark hold etcd-server'])
-    assert.match(because, /purge deletes \/var\/lib\/etcd/)
-  }
-  for (const state of ['hi ', 'un ', '']) assert.deepEqual(await on(withState(state)), [], state)
-  // apt purges a removed package despite a hold.
-  for (const state of ['rc ', 'hc '])
-    assert.equal((await onlyFinding({ etcd1: withState(state) })).next, 'never purge it')
-})
-
 test('no advice removes binaries, which may belong to a package', async () => {
   const inventory = cluster({ install: { ...cluster().install, bin: '/opt/etcd/bin' } })
   const { message, next } = await onlyFinding({ etcd1: { files: { '/usr/bin/etcd': true } } }, inventory)

@@ -79,6 +79,8 @@ const etcdOutputs = (id: string, own: Overrides): Record<string, string> => {
   return {
     query_endpoint: ['https', endpoint, members, own.health].join('\n'),
     probe_commit: '',
+    hashkv: '"hash":1',
+    last_compaction_hash: '"hash":1',
     member_status: [
       `id ${id}`,
       `version ${status.version}`,
