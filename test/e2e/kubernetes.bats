@@ -97,7 +97,7 @@ compacts() {
 @test "C5: all formats have the same endpoints and files" {
   servers=https://$(address etcd1):2379,https://$(address etcd2):2379,https://$(address etcd3):2379
   [ "$(flag etcd-servers)" = "$servers" ]
-  [ "$(flag etcd-prefix)" = /registry ]
+  [ -z "$(flag etcd-prefix)" ]
   [ "$(flag etcd-servers README.md)" = "https://$(address lb1):2379" ]
   [[ $(<"$ACCESS/production/apiserver.env") == *"KUBE_ETCD_SERVERS=\"--etcd-servers=$servers\""* ]]
   [[ $(<"$ACCESS/production/kubeadm.yaml") == *"  external:

@@ -18,9 +18,16 @@ export const endpointsOf = ({ members, loadBalancers, virtualAddress, etcd, hapr
 
 /** The files of each program, in runbooks/templates/clients/<program>. The client's README includes the README there. */
 const PROGRAM_FILES = {
-  patroni: ['patroni.yml', 'autobase.yml'],
+  patroni: ['patroni.yml', 'autobase.yml', 'vip-manager.env'],
   apisix: ['config.yaml'],
-  kubernetes: ['kube-apiserver.flags', 'apiserver.env', 'kubeadm.yaml', 'k0s.yaml', 'kubespray.yml'],
+  kubernetes: [
+    'kube-apiserver.flags',
+    'kube-apiserver.sed',
+    'apiserver.env',
+    'kubeadm.yaml',
+    'k0s.yaml',
+    'kubespray.yml',
+  ],
 }
 
 const clientValues = (cluster: ClusterSpec, { user, access, program }: ClientFolder, password = '') => {

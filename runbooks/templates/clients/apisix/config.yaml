@@ -1,6 +1,5 @@
 {% # Source: APISIX's conf/config.yaml.example. %}
 # Merge these keys into conf/config.yaml. Keep that file private.
-# Plugins also use ssl_trusted_certificate. If they need other CAs, append those CAs to that file.
 # APISIX cannot verify IP addresses. For those, tls.sni must be a name in every member's server certificate.
 apisix:
   ssl:

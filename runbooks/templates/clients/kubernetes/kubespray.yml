@@ -7,6 +7,8 @@
 # Put one or three control plane nodes in its group etcd instead. Then always run the playbooks with:
 #     -e @kubespray.yml --skip-tags etcd
 etcd_deployment_type: host
+# Without this, kubespray leaves the static pods of an existing cluster unchanged.
+upgrade_cluster_setup: true
 etcd_access_addresses: {{ memberUrls | join: ',' | yaml }}
 etcd_cert_dir: /etc/ssl/etcd/ssl
 kube_etcd_cacert_file: ca.crt
