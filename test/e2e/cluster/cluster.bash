@@ -40,6 +40,7 @@ minor_before() {
   case $1 in
     3.5.*) echo 3.4.23 ;;
     3.6.*) available etcd 3.5.26 && echo "$FOUND" ;;
+    3.7.*) available etcd 3.6.11 && echo "$FOUND" ;;
     *) return 1 ;;
   esac
 }
