@@ -1,4 +1,4 @@
-import { notice, refused, runbookCommand, warning } from '../lib/errors/problem.ts'
+import { refused, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { showDrift } from '../lib/steps/ensure.ts'
 import { except, type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
@@ -23,20 +23,19 @@ import {
   type ClusterState,
   inspect,
   inspectMember,
+  isInFormedCluster,
   isStopped,
-  type Member,
   serving,
 } from './etcd/cluster/state.ts'
-import { isMixed, unfinishedUpgrade } from './etcd/cluster/versions.ts'
+import { isMixed } from './etcd/cluster/versions.ts'
 import { notServing, raisedAlarms } from './etcd/cluster/writes.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
-import { keptVersion } from './etcd/health/minor-version.ts'
 import { minor, minorNumber, supports } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { metricsPortWithoutFirewall } from './etcd/network/firewall/firewall.ts'
 import { wouldMoveMembers } from './etcd/service/pending-endpoints.ts'
 import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
-import { etcdService, leaderLast } from './etcd/service/restart.ts'
+import { etcdService } from './etcd/service/restart.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import {
   incompatibleSetting,
@@ -45,6 +44,15 @@ import {
   unsupportedVersionChange,
   v2Keys,
 } from './tasks/10-upgrade/checks.ts'
+import {
+  changesMinor,
+  membersToChange,
+  onOtherVersion,
+  remainingWork,
+  skippedMembers,
+  startsOtherVersion,
+  unchangedMembers,
+} from './tasks/10-upgrade/members.ts'
 import { frequentSnapshots, hasRaftSnapshot, remainingSetting } from './tasks/10-upgrade/raft-snapshot.ts'
 import { rehearseUpgrade, validateRehearsal } from './tasks/10-upgrade/rehearse.ts'
 
@@ -52,7 +60,7 @@ export default runbook(
   import.meta,
   {
     title: 'Upgrade',
-    summary: 'Upgrade or downgrade by one minor version',
+    summary: 'Change the patch release or minor version',
     examples: [
       'zx runbooks/10-upgrade.ts --dry-run  # first set etcd.version in hosts.yaml',
       'zx runbooks/10-upgrade.ts --canary   # upgrade one follower',
@@ -97,22 +105,22 @@ export default runbook(
 
     // Only a backup from the oldest version can be restored with that version.
     const oldest = serving(state).filter(member => member.status?.version === oldestVersion(state))
-    const changesVersion = membersToChange(run, state).length > 0
-    if (changesVersion) {
-      const up = membersToChange(run, state).filter(({ status }) => status)
-      const risk = [wouldStopUnits(up), demotionRisk(state, options.allowDowntime)]
+    const planned = membersToChange(run, state)
+    // Patch releases share their data format, so a rollback needs neither a backup nor space for one.
+    const needsBackup = planned.some(changesMinor)
+    if (planned.length) {
+      const risk = [wouldStopUnits(planned), demotionRisk(state, options.allowDowntime)]
       // A rehearsal stops no member, so Patroni needs no pause yet.
       if (options.own.has('rehearse')) await report(risk)
       else await run.checkRealRun('Check that clients tolerate a restart', risk)
-      await checkCapacity(run, state)
     }
+    if (needsBackup) await checkCapacity(run, state)
     if (options.own.has('rehearse')) return rehearseUpgrade(run, onOtherVersion(state))
 
     const verb = options.own.has('back') ? 'Downgrade' : 'Upgrade'
     const service = guardedService(run, verb)
-    if (changesVersion) {
+    if (planned.length) {
       await reportDiagnosis(run)
-      const planned = membersToChange(run, state)
       await showDrift(run, planned, memberSettings)
       await run.agree(
         `Members restart one at a time. ${verb} ${names(planned)} to etcd ${cluster.etcd.version}?`,
@@ -123,7 +131,7 @@ export default runbook(
 
     await include(install)
     await include(backup)
-    if (changesVersion) await takeBackup(run, oldest, { manual: true })
+    if (needsBackup) await takeBackup(run, oldest, { manual: true })
 
     if (options.own.has('back')) await downgrade(run, service)
     else await upgrade(run, service)
@@ -135,14 +143,24 @@ export default runbook(
     // The new health check of HAProxy may work only with the new version.
     if (!options.own.has('canary')) await include(partOf(haproxy, setUpLoadBalancers))
     run.atEnd(updateClientCredentials)
+    run.atEnd(() => checkResult(run))
   },
 )
 
+/** Exit code 0 means that no member has another version, unless the operator asked for a canary. */
+async function checkResult(run: Run<'back' | 'canary'>) {
+  const problems = [!run.options.dryRun && unchangedMembers(run), skippedMembers(run)]
+  await stopIf(problems)
+  await run.report(problems)
+}
+
 /** Runs again before members are chosen, because a member that went down meanwhile would be left out. */
-async function checkMembers({ options, check }: Run<'back'>, state: ClusterState) {
+async function checkMembers(run: Run<'back' | 'canary'>, state: ClusterState) {
+  const { options, check } = run
   const back = options.own.has('back')
-  // A member that does not answer may be the last one with the old version.
-  await check('Check that every member is healthy', unhealthyMembers(state))
+  // A member that does not answer may be the last one with the old version, or a canary that has crashed.
+  const needsCanary = options.own.has('canary') && membersToChange(run, state).length > 0
+  await check('Check that every member is healthy', unhealthyMembers(state, needsCanary))
   await check('Check that etcd supports this version change', unsupportedVersionChange(state, back))
   await check('Check that no member has v2 keys', state.members.map(v2Keys))
 }
@@ -169,9 +187,9 @@ async function upgrade(run: Run<'back' | 'canary'>, service: Service) {
   await run.report(remainingSetting(state))
   await checkMembers(run, state)
   const planned = membersToChange(run, state)
-  const last = planned.filter(member => member === onOtherVersion(state).at(-1))
-  const followers = planned.filter(member => !last.includes(member))
-  await rolling('Upgrade followers', members, settingsFor(followers), service)
+  const last = planned.filter(member => member === onOtherVersion(state).findLast(changesMinor))
+  const title = planned.some(changesMinor) ? 'Upgrade followers' : 'Upgrade the members'
+  await rolling(title, members, settingsFor(except(planned, last)), service)
 
   const rollback = supports(version, 'downgrade')
     ? 'going back needs a downgrade of the whole cluster, with every member healthy'
@@ -191,7 +209,7 @@ async function downgrade(run: Run<'back' | 'canary'>, service: Service): Promise
 
   let state = await inspect(cluster)
   await checkMembers(run, state)
-  if (!isMixed(state) && onOtherVersion(state).length) await convertStorage(run)
+  if (!isMixed(state) && serving(state).some(changesMinor)) await convertStorage(run)
 
   // A killed upgrade may have left the newer version on a member that does not serve yet.
   state = await inspect(cluster)
@@ -213,7 +231,10 @@ async function downgrade(run: Run<'back' | 'canary'>, service: Service): Promise
 /** The newer version may be the reason why a member is down. 04-cluster would start that version again. */
 async function downgradeStoppedMembers({ cluster, ensure }: Run) {
   const state = await inspect(cluster)
-  const stopped = await hostsWhere(state.members.filter(isStopped), keptVersion)
+  const stopped = await hostsWhere(
+    state.members.filter(isStopped).filter(isInFormedCluster),
+    startsOtherVersion,
+  )
   await ensure('Downgrade stopped members', stopped, memberSettings)
 }
 
@@ -242,18 +263,6 @@ async function convertStorage({ cluster, members, options, change, check }: Run)
       'Wait until all members have converted their data',
       waitFor(cluster, () => members.map(notConverted)),
     )
-}
-
-/** Serving members on another minor version than the inventory's, with the leader last. */
-function onOtherVersion(state: ClusterState): Member[] {
-  return leaderLast(
-    serving(state).filter(member => minor(member.status!.version) !== minor(state.etcd.version)),
-  )
-}
-
-function membersToChange({ options }: Run<'canary'>, state: ClusterState): Member[] {
-  if (!options.own.has('canary')) return onOtherVersion(state)
-  return isMixed(state) ? [] : onOtherVersion(state).slice(0, 1)
 }
 
 /** A member was down when `planned` was chosen, and now serves with the other version. */
@@ -311,10 +320,10 @@ async function writeRaftSnapshots(run: Run<'canary'>) {
 }
 
 /** Only the start needs all members. Later, a failed member may be the reason for a rollback. */
-function unhealthyMembers(state: ClusterState) {
+function unhealthyMembers(state: ClusterState, needsAll = false) {
   return (
     !isMixed(state) &&
-    onOtherVersion(state).length > 0 &&
+    (needsAll || serving(state).some(changesMinor)) &&
     state.members.filter(member => !member.hasUnverifiedChange).map(notServing)
   )
 }
@@ -326,26 +335,4 @@ async function raisedAlarm(state: ClusterState) {
   return refused(`The cluster has raised an alarm: ${alarm}`, {
     next: runbookCommand(alarm.includes('NOSPACE') ? '14-maintenance' : 'status'),
   })
-}
-
-function remainingWork(state: ClusterState) {
-  const mixed = unfinishedUpgrade(state)
-  const down = state.members.filter(member => !member.status)
-  const otherPatch = serving(state).filter(member => member.status!.version !== state.etcd.version)
-  return [
-    !onOtherVersion(state).length &&
-      otherPatch.length > 0 &&
-      warning(`etcd ${state.etcd.version} does not run on ${names(otherPatch)} yet`, {
-        next: [
-          'This runbook changes only the minor version. To apply a patch release:',
-          runbookCommand('all'),
-        ],
-      }),
-    mixed && notice(`${mixed.what}. The cluster can run like this for days.`, { next: mixed.next }),
-    mixed && passwordsAtRisk(state),
-    down.length > 0 &&
-      warning(`Skipped members that are down: ${names(down)}`, {
-        next: ['start them, then run the same command again:', runbookCommand('04-cluster')],
-      }),
-  ]
 }

@@ -1,6 +1,7 @@
-import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { compareVersions, minor } from '../inventory/releases.ts'
+import { prefixLeak } from '../inventory/prefix-leak.ts'
+import { compareVersions, DEFAULT_VERSION, minor, supports } from '../inventory/releases.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
 
 /** The newest running version of each minor version, in ascending order. */
@@ -34,7 +35,7 @@ export const unfinishedUpgrade = (state: ClusterState): { what: string; next: Ad
 }
 
 /** In a mixed cluster, the inventory's settings would change the minor version of these members. Only 10-upgrade may. */
-export const wouldEndUpgrade = (state: ClusterState, members: Member[]): Problem | undefined => {
+const wouldEndUpgrade = (state: ClusterState, members: Member[]): Problem | undefined => {
   const upgrade = unfinishedUpgrade(state)
   const differs = ({ status }: Member) => status && minor(status.version) !== minor(state.etcd.version)
   if (!upgrade || !members.some(differs)) return
@@ -42,5 +43,47 @@ export const wouldEndUpgrade = (state: ClusterState, members: Member[]): Problem
     because: 'only 10-upgrade changes the minor version of a running member',
     state: 'running members keep their version and settings',
     next: upgrade.next,
+  })
+}
+
+/** The refusal for an inventory whose version is older than this running version. */
+export const olderInventory = (state: ClusterState, running: string): Problem => {
+  const wanted = state.etcd.version
+  // During an upgrade, --back leads only to the old minor version.
+  const canGoBack = !isMixed(state) || minor(wanted) !== minor(running)
+  return refused(`etcd.version is ${wanted}, which is older than the running etcd ${running}`, {
+    state: 'running members keep their version and settings',
+    next: [
+      `your inventory may be old. Update it, or set etcd.version to ${running}.`,
+      canGoBack && ['Only for a downgrade on purpose:', runbookCommand('10-upgrade', '--back')],
+    ],
+  })
+}
+
+/** An old inventory must not undo a patch release. A change that a killed run has not verified may be undone. */
+const wouldDowngrade = (state: ClusterState, members: Member[]): Problem | undefined => {
+  const newest = members
+    .flatMap(({ status, hasUnverifiedChange }) => (status && !hasUnverifiedChange ? status.version : []))
+    .sort(compareVersions)
+    .at(-1)
+  if (!newest || minor(newest) !== minor(state.etcd.version)) return
+  return compareVersions(newest, state.etcd.version) > 0 ? olderInventory(state, newest) : undefined
+}
+
+/** The inventory's settings would give these running members a version that only 10-upgrade may give them. */
+export const wouldChangeVersion = (state: ClusterState, members: Member[]): Problem | undefined =>
+  wouldEndUpgrade(state, members) ?? wouldDowngrade(state, members)
+
+/** A warning while a member runs a version that leaks keys. If the inventory chooses such a version, it has its own warning. */
+export const leakingMembers = (state: ClusterState, hasAuth = state.authentication): Problem | undefined => {
+  const isKnown = state.authentication && prefixLeak(state, state.etcd.version)
+  const leak = serving(state)
+    .map(({ status }) => prefixLeak(state, status!.version))
+    .find(Boolean)
+  if (!leak || !hasAuth || isKnown) return
+  return warning(leak, {
+    next: supports(state.etcd.version, 'privatePrefixes')
+      ? runbookCommand('10-upgrade')
+      : `upgrade to etcd ${DEFAULT_VERSION}: see docs/runbooks/10-upgrade.md`,
   })
 }

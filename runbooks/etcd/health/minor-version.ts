@@ -1,10 +1,11 @@
+import { paste } from '../../../lib/errors/advice.ts'
 import { notice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { hasQuorum } from '../cluster/quorum.ts'
 import { renameByHand } from '../cluster/renamed-data.ts'
 import { type ClusterState, isInFormedCluster, type Member, serving } from '../cluster/state.ts'
 import { installedEtcd } from '../install/release.ts'
-import { compareVersions, minor } from '../inventory/releases.ts'
+import { compareVersions, DEFAULT_VERSION, minor } from '../inventory/releases.ts'
 
 // Only 10-upgrade changes the minor version of a member that has data.
 
@@ -81,12 +82,20 @@ export const newerData = async (state: ClusterState): Promise<Problem | undefine
 export const pendingUpgrade = async (state: ClusterState): Promise<Problem | undefined> => {
   const found = await otherVersion(state)
   if (!found || compareVersions(found.version, state.etcd.version) > 0) return
-  const undo = `set etcd.version to ${found.version} in the inventory`
+  const wanted = state.etcd.version
+  const upgrade = runbookCommand('10-upgrade')
+  const keep = [
+    `To keep this version, set etcd.version to ${found.version} in the inventory, and run the same command again:`,
+    paste(`etcd: { version: ${found.version} }`),
+  ]
   return refused(difference(found), {
-    because: 'a minor upgrade needs its own checks',
+    because: [
+      'a minor upgrade needs its own checks',
+      ...(wanted === DEFAULT_VERSION ? [`An inventory without etcd.version asks for ${wanted}`] : []),
+    ].join('. '),
     next:
       serving(state).length === state.members.length
-        ? [runbookCommand('10-upgrade'), `or ${undo}`]
-        : `${undo}, and run the same command again. Upgrade when all members serve`,
+        ? [`To upgrade to ${wanted}:`, upgrade, keep]
+        : [keep, `Upgrade to ${wanted} when all members serve: undo that edit, and run 10-upgrade.`],
   })
 }

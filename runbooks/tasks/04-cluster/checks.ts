@@ -9,7 +9,7 @@ import { hasQuorum } from '../../etcd/cluster/quorum.ts'
 import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import { inspect, isInFormedCluster, isStopped, membersOf } from '../../etcd/cluster/state.ts'
-import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
+import { wouldChangeVersion } from '../../etcd/cluster/versions.ts'
 import { mustBeReplaced } from '../../etcd/health/data.ts'
 import { isAllEmpty, lostData, uncheckedBackups } from '../../etcd/health/recovery.ts'
 import { metricsPortWithoutFirewall } from '../../etcd/network/firewall/firewall.ts'
@@ -95,6 +95,6 @@ export async function checkVersions({ cluster, members, check }: Run) {
   const state = await inspect(cluster)
   await check(
     'Check that the members can run this version',
-    state.members.some(isInFormedCluster) && wouldEndUpgrade(state, membersOf(state, members)),
+    state.members.some(isInFormedCluster) && wouldChangeVersion(state, membersOf(state, members)),
   )
 }

@@ -5,7 +5,7 @@ import { isPath } from '../../../lib/steps/answers.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { type ClusterState, type Member, serving } from '../../etcd/cluster/state.ts'
-import { runningVersions } from '../../etcd/cluster/versions.ts'
+import { olderInventory, runningVersions } from '../../etcd/cluster/versions.ts'
 import { dataDirectory, revokedFile } from '../../etcd/inventory/paths.ts'
 import {
   compareVersions,
@@ -23,7 +23,7 @@ export const oldestVersion = (state: ClusterState): string | undefined =>
     .map(member => member.status!.version)
     .sort(compareVersions)[0]
 
-/** Refuses everything but a step of one minor version up or, with `back`, down. */
+/** Refuses everything but another patch release, or a step of one minor version. A step down needs `back`. */
 export const unsupportedVersionChange = (state: ClusterState, back: boolean): Problem | undefined => {
   const wanted = state.etcd.version
   const oldest = oldestVersion(state)
@@ -34,13 +34,8 @@ export const unsupportedVersionChange = (state: ClusterState, back: boolean): Pr
   const running = runningVersions(state)
   const [older = oldest, newer = older] = running
 
-  if (minorNumber(wanted) < minorNumber(newer)) {
-    if (back) return unsupportedDowngrade(older, newer, wanted)
-    return refused(`etcd.version is ${wanted}, which is older than the running etcd ${newer}`, {
-      because: 'a downgrade needs --back',
-      next: [runbookCommand('10-upgrade', '--back'), `or set etcd.version to ${newer}`],
-    })
-  }
+  if (back && minorNumber(wanted) < minorNumber(newer)) return unsupportedDowngrade(older, newer, wanted)
+  if (!back && compareVersions(wanted, newer) < 0) return olderInventory(state, newer)
   if (!back || minor(wanted) === minor(older)) return unsupportedUpgrade(oldest, wanted)
   const target = older === newer ? `a release of 3.${minorNumber(older) - 1}` : older
   return refused(`--back needs an older etcd.version than ${wanted}`, {

@@ -35,7 +35,7 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
   const { cluster, check, change, ensure, report } = run
   const { version } = cluster.etcd
   if (!planned[0])
-    return report(notice('there is no upgrade to rehearse. Set etcd.version to the next minor version'))
+    return report(notice('there is no upgrade to rehearse. Set etcd.version to a newer version'))
 
   const backup = pickLatest(await inspect(cluster), await memberBackups({ ...cluster, members: planned }))
   await check(

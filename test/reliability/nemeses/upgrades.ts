@@ -129,6 +129,7 @@ export const upgrades: Nemesis[] = [
     inject: kill,
     check: mixed,
     heal: async testbed => testbed.settings(),
+    again: { book: '10-upgrade', flags: ['--back', '--yes', '--wait', '2m'] },
     exits: [null],
     gapMs: 10_000,
   },

@@ -118,8 +118,8 @@ test('a patch upgrade does not warn about the version that it replaces', async (
 
 test('a member that is newer than the inventory is a warning', async () => {
   const found = await onlyFinding({ etcd1: runs('3.5.30') }, wanting('3.5.16'))
-  assert.equal(found.message, 'it runs etcd 3.5.30, newer than 3.5.16 in the inventory')
-  assert.equal(adviceText(found.next), 'set etcd.version to 3.5.30 in the inventory, or to a newer 3.5')
+  assert.equal(found.message, 'it runs etcd 3.5.30, not 3.5.16')
+  assert.match(adviceText(found.next), /set etcd.version to 3.5.30.*10-upgrade.ts --back/s)
 })
 
 test('the last members on an older minor version get a warning', async () => {
@@ -131,8 +131,8 @@ test('the last members on an older minor version get a warning', async () => {
     return brief({ etcd1: of(0), etcd2: of(1), etcd3: of(2) }, wanting('3.6.14'))
   }
   assert.deepEqual(await all('3.5.30', '3.6.14', '3.5.30'), [
-    'etcd1 warn: it still runs etcd 3.5',
-    'etcd3 warn: it still runs etcd 3.5',
+    'etcd1 warn: it runs etcd 3.5.30, not 3.6.14',
+    'etcd3 warn: it runs etcd 3.5.30, not 3.6.14',
   ])
   assert.deepEqual(await all('3.6.14', '3.6.14', '3.6.14'), [])
 })

@@ -166,11 +166,8 @@ test('a slow peer connection rolls back a follower, but never the last member', 
   const rolling: Run['rolling'] = async (title, _hosts, _resources, { unavailable }) => {
     if (title.startsWith('Upgrade')) checksPeers.push(unavailable !== undefined)
   }
-  await (await started()).run(
-    upgradeWith(() => ({ rolling })),
-    [],
-    NEXT,
-  )
+  const withoutRestarts = upgradeWith(() => ({ rolling }))
+  await assert.rejects((await started()).run(withoutRestarts, [], NEXT), /etcd1 runs 3.5.33/)
   assert.deepEqual(checksPeers, [true, false])
 })
 
@@ -245,17 +242,6 @@ test('a downgrade is not enabled if a disk is too small', async () => {
   w.machines.get('etcd3')!.free = 100e6
   await assert.rejects(w.run(runbook, ['--back'], cluster()), { exit: 5, message: /a version change needs/ })
   assert.deepEqual(w.log, [])
-})
-
-test('another patch release restarts no member, and the run names all.ts', async () => {
-  const w = await started()
-  for (const machine of w.machines.values()) machine.version = '3.5.30'
-  await w.run(runbook, [], cluster())
-  assert.equal(w.ran('systemctl restart'), '')
-  assert.match(
-    JSON.stringify(w.events),
-    /3.5.33 does not run on etcd1, etcd2, etcd3 yet","next":[^}]*"runbook":"all"/,
-  )
 })
 
 test('no member restarts if a member goes down or an alarm is raised while the question is open', async t => {

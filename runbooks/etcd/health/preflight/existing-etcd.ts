@@ -2,22 +2,15 @@ import { allProblems, notice, type Problems, refused, warning } from '../../../.
 import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { KUBERNETES_ETCD_PATHS, otherEtcdProcess } from '../../cluster/other-etcd.ts'
 import type { Member } from '../../cluster/state.ts'
-import { wouldEndUpgrade } from '../../cluster/versions.ts'
+import { wouldChangeVersion } from '../../cluster/versions.ts'
 import { UNIT, unitFile } from '../../inventory/paths.ts'
-import { compareVersions, minor } from '../../inventory/releases.ts'
 import { uncoveredSourceAddress } from '../../pki/host-names.ts'
 
 /** Checks for an unmanaged etcd on the host, and the version of a running member. */
 export const existingEtcdProblems = (member: Member): Problems =>
-  [
-    refusedByLaterRunbooks,
-    unmanagedUnit,
-    unheldPackage,
-    otherBinaries,
-    kubernetesEtcd,
-    newerPatchVersion,
-    awaitsUpgrade,
-  ].map(check => check(member))
+  [refusedByLaterRunbooks, unmanagedUnit, unheldPackage, otherBinaries, kubernetesEtcd, otherVersion].map(
+    check => check(member),
+  )
 
 const refusedByLaterRunbooks = async (member: Member) => {
   const problems = await allProblems([otherEtcdProcess(member), uncoveredSourceAddress(member)])
@@ -70,22 +63,12 @@ const kubernetesEtcd = (member: Member) =>
     })
   })
 
-const newerPatchVersion = ({ status, cluster }: Member) => {
-  const [running, wanted] = [status?.version, cluster.etcd.version]
-  if (!running || minor(running) !== minor(wanted)) return
-  if (compareVersions(running, wanted) > 0)
-    return warning(`it runs etcd ${running}, newer than ${wanted} in the inventory`, {
-      because: '01-install and 04-cluster would downgrade it',
-      next: `set etcd.version to ${running} in the inventory, or to a newer ${minor(running)}`,
-    })
-}
-
 /** Only a warning, so that all.ts can still renew certificates and start stopped members. */
-const awaitsUpgrade = (member: Member) => {
-  const refusal = wouldEndUpgrade(member.cluster, [member])
+const otherVersion = (member: Member) => {
+  const refusal = wouldChangeVersion(member.cluster, [member])
   if (!refusal) return
-  return warning(`it still runs etcd ${minor(member.status!.version)}`, {
-    because: 'an upgrade is not finished, so 04-cluster will refuse to update running members',
+  return warning(`it runs etcd ${member.status!.version}, not ${member.cluster.etcd.version}`, {
+    because: 'only 10-upgrade makes this change, so 04-cluster will refuse to update running members',
     next: refusal.details.next,
   })
 }

@@ -4,7 +4,7 @@ import { clustersOf, renamedCluster } from '../../cluster/identity.ts'
 import { hasNameOfCopy, listEntry, UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
 import { serving } from '../../cluster/state.ts'
-import { unfinishedUpgrade } from '../../cluster/versions.ts'
+import { leakingMembers, unfinishedUpgrade, wouldChangeVersion } from '../../cluster/versions.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 import type { ClusterReading, MemberReading } from './read.ts'
 
@@ -70,7 +70,9 @@ export function* membership({ state, move, otherMembers, copiedData, leftOut }: 
 }
 
 /** Members that run or will start another version of etcd than the inventory has. */
-export function* versions({ state, members, otherMinor }: ClusterReading): Findings {
+export function* versions({ state, members, otherMinor, hasAuth }: ClusterReading): Findings {
+  const leak = leakingMembers(state, hasAuth)
+  if (leak) yield warn('prefix-leak', leak.message, leak.details.next)
   const wanted = state.etcd.version
   if (otherMinor) return
   const down = members.flatMap(({ name, status, keptVersion }) =>
@@ -87,11 +89,15 @@ export function* versions({ state, members, otherMinor }: ClusterReading): Findi
   const running = members.flatMap(({ name, status }) => (status ? `${name} runs ${status.version}` : []))
   if (upgrade) yield warn('version', `An upgrade is half done: ${upgrade.what}`, upgrade.next)
   else
-    yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, [
-      'if your inventory is current, see what would change, and apply it:',
-      runbookCommand('all', '--dry-run'),
-      runbookCommand('all'),
-    ])
+    yield warn(
+      'version',
+      `The inventory has etcd ${wanted}, but ${listed(running)}`,
+      wouldChangeVersion(state, state.members)?.details.next ?? [
+        'if your inventory is current, see what would change, and apply it:',
+        runbookCommand('all', '--dry-run'),
+        runbookCommand('all'),
+      ],
+    )
 }
 
 /** Authentication is off although the inventory asks for it, or its state cannot be read. */

@@ -22,6 +22,8 @@ export type Applied = {
   warns?: RegExp
   /** An option without which all.ts refuses. */
   needs?: string
+  /** Only 10-upgrade --back takes the edit back. */
+  isUpgrade?: boolean
 }
 /** The runbook or the guide in the refusal. */
 type Refused = { names: RegExp }
@@ -116,11 +118,12 @@ export const ROWS: Row[] = [
   row('virtualAddress.interface', 'eth1', { given: VIRTUAL_IP, adds: /dev eth1/, removes: /dev eth0/ }),
   row('virtualAddress.routerId', 7, { given: VIRTUAL_IP, adds: /virtual_router_id 7/ }),
 
-  row('etcd.version', '3.6.16', {
+  row('etcd.version', '3.6.18', {
     also: { 'etcd.sha256': 'a'.repeat(64) },
-    adds: /ExecStart=.opt.etcd.3.6.16/,
+    adds: /ExecStart=.opt.etcd.3.6.18/,
     removes: /: .*\/3\.6\.17\//,
-    leaves: /^\w+ .opt.etcd.3.6.16/,
+    leaves: /^\w+ .opt.etcd.3.6.18/,
+    isUpgrade: true,
   }),
   row('etcd.version', '3.7.1', { names: /10-upgrade/ }),
   ...['amd64', 'arm64', 'ppc64le', 's390x'].map(name =>

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import upgrade from '../../../../runbooks/10-upgrade.ts'
 import all from '../../../../runbooks/all.ts'
 import { inventory } from '../../../../runbooks/etcd/inventory/schema/inventory.ts'
 import { textOf } from '../../project/docs/files.ts'
@@ -44,7 +45,7 @@ const without = (lines: string[], others: string[]) => {
   return lines.filter(line => !known.has(line))
 }
 
-async function isApplied(row: Row, { adds, removes, leaves, needs, warns }: Applied) {
+async function isApplied(row: Row, { adds, removes, leaves, needs, warns, isUpgrade }: Applied) {
   const { w, inventory, run, refusal, look, before } = await clusterWith(row.given)
   const words = needs ? [needs] : []
   const findings = await findingsOf(w, inventory())
@@ -84,6 +85,7 @@ async function isApplied(row: Row, { adds, removes, leaves, needs, warns }: Appl
   assertOnlyIn(after, before, adds)
   assertOnlyIn(before, after, removes)
 
+  if (isUpgrade) await run(upgrade, {}, '--back')
   const back = await apply({})
   assert.deepEqual(
     without(back, before).filter(line => !leaves?.test(line)),

@@ -4,7 +4,10 @@ import install from '../../../../runbooks/01-install.ts'
 import unit from '../../../../runbooks/02-unit.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import all from '../../../../runbooks/all.ts'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { configFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { DEFAULT_VERSION } from '../../../../runbooks/etcd/inventory/releases.ts'
+import { loaded, withLines } from '../../etcd/inventory/helper.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { edited, type Secured, withEtcd } from '../promises/fixture.ts'
 import { findingsOf, freshCluster, refusal } from './fixture.ts'
@@ -112,4 +115,36 @@ test('a member of another minor version joins with etcd.version once its data is
   await w.join()
   assert.match(etcd3.files.get(unitFile)!.text!, /^ExecStart=.opt.etcd.3\.5\.33.etcd /m)
   assert.match(w.log.join('\n'), /rename_data.*put_file \S+etcd.service.*systemctl start etcd.service/s)
+})
+
+test('a cluster that is older than the default gets both ways, also while a member is down', async () => {
+  const w = await freshCluster()
+  const byDefault = withEtcd(w.demo, { version: DEFAULT_VERSION })
+  const line = '\netcd: { version: 3.6.17 }'
+  const whole = await refusal(w, all, [], byDefault)
+  assert.ok(whole.includes('zx runbooks/10-upgrade.ts\n') && whole.endsWith(line), whole)
+  assert.ok((await findingsOf(w, byDefault)).some(one => one.includes('10-upgrade') && one.includes(line)))
+  stop(w, ['etcd3'])
+  assert.match(await refusal(w, all, [], byDefault), /version: 3.6.17 }\n.*all members serve.*10-upgrade/)
+})
+
+test('each run and status warn while a member lets a client read outside of its prefix', async () => {
+  const w = await freshCluster()
+  const { access } = loaded(withLines('access: { billing: /billing/ }'))[0]!
+  const byDefault = { ...withEtcd(w.demo, { version: DEFAULT_VERSION }), access }
+  const warns = async (inventory: ClusterSpec) => {
+    w.events.length = 0
+    await w.run(install, ['--dry-run'], inventory).catch(() => {})
+    return JSON.stringify(w.events).includes('etcd 3.6.17 lets a client read')
+  }
+  assert.equal(await warns(byDefault), true)
+  assert.equal(await warns({ ...byDefault, authentication: false }), false)
+  assert.equal(await warns({ ...byDefault, access: {} }), false)
+
+  // status reads whether authentication is on, because no run switches it off.
+  const leak = /warn prefix-leak: etcd 3.6.17 lets a client read/
+  assert.doesNotMatch((await findingsOf(w, byDefault)).join(), leak)
+  for (const name of ALL) w.answers[`${name} output auth_state`] = 'on'
+  for (const inventory of [byDefault, { ...w.demo, access, authentication: false }])
+    assert.match((await findingsOf(w, inventory)).join(), leak)
 })

@@ -148,7 +148,7 @@ describe('An old inventory does no harm', () => {
     const w = await freshCluster()
     stop(w, ['etcd3'])
     const text = await refusal(w, cluster, [], withEtcd(w.demo, { version: '3.7.1' }))
-    assert.match(text, /^.*\nset etcd.version to 3\.6/)
+    assert.match(text, /^.*\nTo keep this version, set etcd.version to 3\.6/)
   })
 })
 
