@@ -6,6 +6,7 @@
 //   3. Stop all members.
 //   4. Rename each old data directory, and move the new directory into its place.
 //   5. Start all members. They form a new cluster, with a new ID.
+//   6. The snapshot has old users and passwords. Apply `access` from the inventory, as in 13-client-access.ts.
 //
 // A marker file next to each data directory records the progress, so an interrupted restore resumes.
 // To bring back only deleted keys, use --keys: no member stops. That and the other options are in tasks/09-restore.
@@ -19,7 +20,6 @@ import { recheck } from '../lib/steps/wait.ts'
 import { RETRY_OR_CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
-import { MARK_RESTORED_ACCESS } from './etcd/clients/restored.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { remindToStartUnits } from './etcd/cluster/dependent-units.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
@@ -33,7 +33,7 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { dataPaths, disableMember, enableMember, stopMember } from './etcd/service/replace-data.ts'
 import { untilHealthy } from './etcd/service/restart.ts'
 import { type Aside, setAside } from './etcd/service/set-aside.ts'
-import { mustApplyAccess } from './tasks/09-restore/access.ts'
+import { applyAccess, authBefore, markOldAccess } from './tasks/09-restore/access.ts'
 import {
   checkLocalFiles,
   checkResume,
@@ -49,7 +49,7 @@ import { SKIPPED_GUARDS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
-import { showNextSteps } from './tasks/09-restore/next-steps.ts'
+import { endRestore } from './tasks/09-restore/next-steps.ts'
 import {
   COMBINATIONS,
   neededHosts,
@@ -57,7 +57,7 @@ import {
   restoresKeys,
   usesScratchEtcd,
 } from './tasks/09-restore/options.ts'
-import { patroniUse } from './tasks/09-restore/patroni.ts'
+import { deleteElectionKeys, patroniBefore, runningReplicas } from './tasks/09-restore/patroni.ts'
 import { listBackups } from './tasks/09-restore/preview.ts'
 import { membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
@@ -93,6 +93,7 @@ export default runbook(
       'only-deleted': 'with --keys, restore deleted keys and keep changed keys',
       foreign: 'accept a snapshot of another or an unknown cluster',
       again: 'restore the same snapshot as the last time',
+      'clients-updated': 'restore although etcd shows a running Patroni replica',
     },
     repeatable: ['keys'],
     ...COMBINATIONS,
@@ -109,8 +110,8 @@ export default runbook(
     ],
     needsEveryHost: true,
     exceptions: SKIPPED_GUARDS,
-    // This may be a drill, so a restore never writes to a restic repository.
-    skipsAtEnd: [backUpPki],
+    // This may be a drill. So a restore never writes to a restic repository, and chooses when to update client folders.
+    skipsAtEnd: [backUpPki, updateClientCredentials],
     extraCommonOptions: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: checkLocalFiles,
     requiredHosts: neededHosts,
@@ -132,13 +133,14 @@ export default runbook(
     if (remaining.length) return endAfterLoss(run, remaining)
 
     const interrupted = await prepareMembers(run)
-    if (!options.own.has('rehearse')) run.atEnd(updateClientCredentials)
     if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
     else await restore(run)
   },
 )
 
 async function restore(run: RestoreRun) {
+  const hadAuth = await authBefore(run)
+
   // 1. Choose the snapshot.
   const snapshot = await usableSnapshot(run)
   if (!snapshot) return
@@ -149,7 +151,7 @@ async function restore(run: RestoreRun) {
   await prepareData(run, newCluster, snapshot)
 
   // Show what the restore changes, and ask. No member has stopped so far.
-  const marker = await markerFor(run, newCluster, snapshot)
+  const marker = await markerFor(run, newCluster, snapshot, hadAuth)
   const notReady = await confirmSwitch(run, marker, snapshot)
   await switchData(run, marker, notReady)
 }
@@ -157,7 +159,7 @@ async function restore(run: RestoreRun) {
 async function resume(run: RestoreRun, marker: RestoreMarker) {
   const snapshot = await checkResume(run, marker)
   await prepareData(run, marker.newCluster, snapshot)
-  await switchData(run, marker, () => cannotRestore(run))
+  await switchData(run, marker, () => [cannotRestore(run), runningReplicas(run)])
 }
 
 /** Restores the snapshot next to each member's data. The old cluster keeps serving, so a bad snapshot does no harm. */
@@ -219,8 +221,8 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   const notStarted = await notYet('started', members, marker.newCluster)
   const unfinished = await notYet('finished', members, marker.newCluster)
   const withLowerQuota = (await inspectMembers(notStarted)).filter(hasLowerQuota)
-  const hadPatroni = (await patroniUse(run.cluster)) === 'yes'
   const aside = await setAside(run, withOldData, { timestamp: marker.timestamp, kept: 'the snapshot' })
+  const patroni = await patroniBefore(run)
 
   // 3. Stop all members.
   await stopOldCluster(run, withOldData, marker, notReady)
@@ -229,11 +231,15 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   await exchangeData(run, withOldData, marker, aside)
   await run.ensure('Raise the quota', withLowerQuota, raisedQuota)
 
-  // 5. Start the new cluster, and test it.
+  // 5. Start the new cluster.
   await startNewCluster(run, notStarted, marker)
+
+  // 6. Apply `access` first, because the old rights work until then. Its problem stops the run only at the end.
+  const withoutAccess = await applyAccess(run, members, marker)
   await testNewCluster(run, members, marker)
+  await deleteElectionKeys(run, members, patroni)
   await enableMembers(run, unfinished)
-  if (!run.options.dryRun) await showNextSteps(run, members, hadPatroni)
+  await endRestore(run, members, marker, patroni, [withoutAccess])
 }
 
 async function stopOldCluster(
@@ -302,11 +308,9 @@ async function startNewCluster(
   })
 }
 
-async function enableMembers({ cluster, change }: RestoreRun, members: Host[]) {
-  const hasOldAccess = await mustApplyAccess(cluster)
+async function enableMembers({ change }: RestoreRun, members: Host[]) {
   // The backups failed during the outage. status must not count that against the restored cluster.
   const enable = (member: Host) => member.change`
-    ${hasOldAccess ? MARK_RESTORED_ACCESS : []}
     remove_staging ${staging(member)}
     systemctl reset-failed 'etcd-backup*'
     ${enableMember(member)}`
@@ -314,6 +318,7 @@ async function enableMembers({ cluster, change }: RestoreRun, members: Host[]) {
 }
 
 async function endAfterLoss(run: RestoreRun, remaining: Host[]) {
+  await markOldAccess(run, remaining)
   await enableMembers(run, remaining)
   if (run.options.dryRun) return
   throw failed('A member has lost its data since the restored cluster started', {

@@ -11,7 +11,7 @@ import tls from './06-tls.ts'
 import haproxy, { confirmLostServices } from './07-haproxy.ts'
 import backup, { formerDirectory } from './08-backup.ts'
 import clientAccess from './13-client-access.ts'
-import { clientNames } from './etcd/clients/access.ts'
+import { clientNames, recordedClients } from './etcd/clients/access.ts'
 import { endpointsOf } from './etcd/clients/configuration.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { inspect, isInFormedCluster } from './etcd/cluster/state.ts'
@@ -133,7 +133,7 @@ function firstSteps(cluster: Cluster) {
   return [
     reminderToBackUpPki(cluster),
     notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}`, {
-      next: [
+      next: !recordedClients(cluster).length && [
         'Each client needs a certificate. List the clients under access in the inventory, then run:',
         runbookCommand('13-client-access'),
       ],

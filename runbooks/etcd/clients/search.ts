@@ -25,7 +25,7 @@ export type Patroni = {
   /** Seconds. */
   retryTimeout: number
   /** The nodes that have reached etcd within Patroni's `ttl`. */
-  nodes: { address: string; version: string; isPaused: boolean }[]
+  nodes: { address: string; version: string; isPaused: boolean; role: 'primary' | 'replica' | 'stopped' }[]
 }
 
 /** `unread` is a warning if clusters may be missing. */
@@ -34,7 +34,9 @@ export type PatroniSearch = { clusters: Patroni[]; unread?: Problem }
 /** `unread` is a warning if prefixes may be missing. */
 type Prefixes = { patroni: string[]; kubernetes: string[]; apisix: string[]; unread?: Problem }
 
-type Value = { pause?: unknown; retry_timeout?: unknown; version?: unknown; api_url?: string }
+type Value = Partial<Record<'pause' | 'retry_timeout' | 'version' | 'role' | 'state', unknown>> & {
+  api_url?: string
+}
 
 /** A client chooses its keys and values. Only a short, plain prefix becomes an argument or advice. */
 const isPlainPrefix = (prefix: string): boolean => /^\/[\p{L}\p{N}_.@+=~ /-]{0,199}$/u.test(prefix)
@@ -60,10 +62,17 @@ const valuesIn = (json = ''): (Value | undefined)[] | undefined =>
     return kvs.map(({ value = '' }) => attempt(() => JSON.parse(Buffer.from(value, 'base64').toString())))
   })
 
+/** A Patroni that exits reports `stopped`. In a pause, that state can also be of PostgreSQL alone. */
+const roleOf = ({ role, state, pause }: Value = {}): Patroni['nodes'][number]['role'] => {
+  if (state === 'stopped' && pause !== true) return 'stopped'
+  return matching(role, /^(primary|master|standby.leader)$/) ? 'primary' : 'replica'
+}
+
 const parseNode = (node?: Value) => ({
   address: attempt(() => hostIn(node?.api_url ?? '')) ?? '',
   version: matching(node?.version, /^(\d{1,5}\.\d[\w.]{0,20})/) ?? 'of unknown version',
   isPaused: node?.pause === true,
+  role: roleOf(node ?? undefined),
 })
 
 const notChecked = (message: string, printed: string[]) => {

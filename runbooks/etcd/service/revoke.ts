@@ -2,6 +2,7 @@ import { file, HEADER, noFile } from '../../../lib/resources/files.ts'
 import { except, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { backUpPki } from '../backup/restic/pki.ts'
+import { leftOutMembers } from '../cluster/left-out.ts'
 import { inspect } from '../cluster/state.ts'
 import {
   isRevocable,
@@ -35,7 +36,8 @@ function writeMarkers({ members, ensure }: Run, hosts: Host[], due: Host[]) {
 export async function markOpenWatches(run: Run, member: Host) {
   const { members } = run.cluster
   const hosts = run.members.length ? run.members : members.filter(({ name }) => name === member.name)
-  await writeMarkers(run, hosts, members)
+  // A machine that a restore has left out has no watches of this cluster.
+  await writeMarkers(run, hosts, except(members, await leftOutMembers(run.cluster)))
 }
 
 /** Adds these serial numbers to the CRL of each member. Closes the connections that are older than the CRL or a loss of rights. */

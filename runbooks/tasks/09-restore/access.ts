@@ -1,20 +1,78 @@
-import { notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
-import type { Cluster } from '../../../lib/steps/host.ts'
-import { clusterHasAuth } from '../../etcd/clients/users.ts'
+import { notice, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { cannotReapplyAccess, reapplyAccess } from '../../13-client-access.ts'
+import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { MARK_RESTORED_ACCESS } from '../../etcd/clients/restored.ts'
+import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
+import { etcdctlOn } from '../../etcd/install/etcdctl-wrapper.ts'
+import type { RestoreRun } from './options.ts'
+import type { RestoreMarker } from './progress.ts'
 
-const OLD_ACCESS = 'The restore also brings back the users, roles and passwords of its data'
+// Users, roles and the switch of authentication are a part of the data.
+
+/** Whether authentication is on before the restore. Undefined if no member can report that. */
+export async function authBefore({ cluster, options }: RestoreRun): Promise<boolean | undefined> {
+  const isOn = await clusterHasAuth(cluster).catch(() => undefined)
+  // A survivor has the newest state. If that has authentication on, there is nothing to switch.
+  return isOn ?? (options.own.has('from-survivor') && wantsAuth(cluster) ? false : undefined)
+}
 
 /** For the question of a restore. It is a separate line, because --confirm-cluster and --dry-run do not show the question. */
-export const bringsBackAccess = ({ access, authentication }: Cluster) =>
-  access && authentication
-    ? warning(OLD_ACCESS, {
-        next: [
-          'access that you took away since then works again, until you run:',
-          runbookCommand('13-client-access'),
-        ],
-      })
-    : notice(OLD_ACCESS)
+export async function bringsBackAccess(cluster: Cluster): Promise<Problem> {
+  if (!wantsAuth(cluster))
+    return notice('The restore also brings back the users, roles and passwords of its data')
+  const problem = await cannotReapplyAccess(cluster)
+  if (!problem)
+    return notice('The restore also applies access from the inventory: authentication, rights and passwords')
+  return warning(`The restore cannot apply access from the inventory: ${problem.message}`, {
+    next: 'if there is time, correct that first. Otherwise old rights and passwords work until you run 13-client-access',
+  })
+}
 
-/** Whether 13-client-access must follow. Ask the restored cluster: its snapshot can switch authentication on. */
-export const mustApplyAccess = async (cluster: Cluster): Promise<boolean> =>
-  cluster.access !== undefined && (cluster.authentication || (await clusterHasAuth(cluster)) !== false)
+/** Without `access`, the runbooks cannot switch authentication on again. Only a manifest shows the state in a snapshot. */
+export async function endsAuth(
+  { cluster }: RestoreRun,
+  { manifest }: Snapshot,
+): Promise<Problem | undefined> {
+  if (manifest?.authentication || wantsAuth(cluster) || !(await clusterHasAuth(cluster))) return
+  return warning(
+    manifest?.authentication === false
+      ? 'This snapshot has authentication off, so every certificate gets full access'
+      : 'If this snapshot has authentication off, every certificate gets full access',
+  )
+}
+
+/** With this marker file, status fails until a run has applied `access`. Returns whether the file is needed. */
+export async function markOldAccess({ cluster, change }: RestoreRun, members: Host[]): Promise<boolean> {
+  // The snapshot can switch authentication on.
+  if (!cluster.access || (!cluster.authentication && (await clusterHasAuth(cluster)) === false)) return false
+  await change(
+    'Record that the users are those of the snapshot',
+    members,
+    host => host.change`${MARK_RESTORED_ACCESS}`,
+  )
+  return true
+}
+
+/** Returns what is left to do. A dry run has no restored users to compare. */
+export async function applyAccess(
+  run: RestoreRun,
+  members: Host[],
+  { hadAuth }: RestoreMarker,
+): Promise<Problem | undefined> {
+  const { cluster, options } = run
+  const isMarked = await markOldAccess(run, members)
+  if (options.dryRun) return
+  const problem = isMarked ? await reapplyAccess(run, hadAuth) : undefined
+  if (problem || !hadAuth || !cluster.authentication || (await clusterHasAuth(cluster))) return problem
+  return refused(
+    'Authentication was on before the restore, and is off now. Every certificate has full access',
+    {
+      because: 'the inventory lists no clients under access, so the run cannot create their users',
+      next: [
+        'create root and the other users again. Then switch authentication on:',
+        etcdctlOn(members[0]!, 'auth', 'enable'),
+      ],
+    },
+  )
+}

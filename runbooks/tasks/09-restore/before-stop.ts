@@ -8,7 +8,7 @@ import { chooseSnapshot, fetchedSnapshot, findSnapshot } from './choose-snapshot
 import { snapshotOfSurvivor, uncopiedSurvivors } from './from-survivor.ts'
 import { confirmResume } from './new-cluster.ts'
 import { includedMembers, type RestoreRun, validateOptions } from './options.ts'
-import { confirmRestore } from './patroni.ts'
+import { confirmRestore, runningReplicas } from './patroni.ts'
 import { restoreQuestion, showComparison } from './preview.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './progress.ts'
 import { admitNewMachines, prepareSetUp, setUpNewMachines } from './set-up.ts'
@@ -52,11 +52,12 @@ export async function confirmSwitch(run: RestoreRun, marker: RestoreMarker, snap
   const { options, check } = run
   await showComparison(run, snapshot, marker.revision)
   // A snapshot from a member was confirmed before it was fetched.
-  if (!snapshot.member) await confirmRestore(run, await restoreQuestion(run, snapshot))
+  if (!snapshot.member) await confirmRestore(run, await restoreQuestion(run, snapshot), snapshot)
   const notReady = () => [
     cannotRestore(run),
     versionMismatch(run, snapshot),
     outdatedPreparation(run, marker.newCluster),
+    runningReplicas(run),
     options.own.has('from-survivor') && uncopiedSurvivors(run),
   ]
   if (!options.dryRun) await check('Check that the members are still ready', notReady())

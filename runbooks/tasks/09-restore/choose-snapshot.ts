@@ -26,11 +26,13 @@ import { goodBackups, type Manifest, newestFirst } from '../../etcd/backup/manif
 import { allBackups, copiesElsewhere, fetchFromRepository } from '../../etcd/backup/restic/copies.ts'
 import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { oldBackupDirectory, unlistedBackups } from '../../etcd/backup/unlisted.ts'
+import { restoredAccess } from '../../etcd/clients/restored.ts'
 import { lastRestore, type NewCluster, writeJson } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { backupDirectory } from '../../etcd/inventory/paths.ts'
+import { endsAuth } from './access.ts'
 import { checkCapacity } from './capacity.ts'
 import type { RestoreRun } from './options.ts'
 import {
@@ -42,7 +44,7 @@ import {
   wantsLatest,
 } from './options.ts'
 import { confirmRestore } from './patroni.ts'
-import { endsAuth, restoreQuestion } from './preview.ts'
+import { restoreQuestion } from './preview.ts'
 import { snapshotCopy, staging, suspectCopy } from './staging.ts'
 
 /** Finds the snapshot that --snapshot names. A member's backup is confirmed and fetched. Undefined if already restored. */
@@ -63,7 +65,7 @@ export async function chooseSnapshot(run: RestoreRun): Promise<Source | undefine
   await fetchFromRepository(run, snapshot)
   const { member, manifest } = snapshot
   if (!member || !manifest) return snapshot
-  await confirmRestore(run, await restoreQuestion(run, snapshot))
+  await confirmRestore(run, await restoreQuestion(run, snapshot), snapshot)
   await change(
     'Fetch the backup to this machine',
     [member],
@@ -206,7 +208,10 @@ async function alreadyRestored(run: RestoreRun, snapshot?: Snapshot) {
 
   const name = snapshotPath(options) ?? snapshot?.manifest?.file
   if ((await onAll(members, isUnchanged)).every(Boolean))
-    return notice(`${name ?? 'the latest backup'} is already restored. To restore it again, add --again`)
+    return (
+      (await restoredAccess(cluster)) ??
+      notice(`${name ?? 'the latest backup'} is already restored. To restore it again, add --again`)
+    )
   const now = await currentContent(cluster)
   return refused('This snapshot was restored before, but the cluster has changed since', {
     because: now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers',

@@ -8,6 +8,7 @@ import { inspectMembers, quorum, tlsPhaseFor } from '../../etcd/cluster/state.ts
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
 import { confirmSetAside } from '../../etcd/service/set-aside.ts'
 import { bringsBackAccess } from './access.ts'
+import { mayBeDrill } from './drill.ts'
 import { includedMembers, type RestoreRun, wantsLatest } from './options.ts'
 import { membersIn, notYet, peersOf, type RestoreMarker, restoreMarkerOf } from './progress.ts'
 import { preparedOn, stagedPaths, staging } from './staging.ts'
@@ -72,6 +73,7 @@ export const markerFor = async (
   run: RestoreRun,
   newCluster: NewCluster,
   snapshot: Snapshot,
+  hadAuth?: boolean,
 ): Promise<RestoreMarker> => {
   const saved = await snapshotRevision(run, snapshot)
   const bump = (await canBumpRevision(includedMembers(run))) ? newCluster.bump : 0
@@ -83,6 +85,8 @@ export const markerFor = async (
     newCluster,
     revision: saved === undefined ? undefined : saved + bump,
     replacedClusterId: wantsLatest(run.options) ? snapshot.manifest?.clusterId : undefined,
+    hadAuth,
+    mayBeDrill: (await mayBeDrill(run, snapshot)) || undefined,
   }
 }
 

@@ -1,38 +1,60 @@
-import { listOption, notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import { listOption, notice, Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
-import { missingAuth } from '../../etcd/clients/users.ts'
+import { updateClientCredentials } from '../../etcd/clients/update-folders.ts'
 import { mustStayOff } from '../../etcd/health/left-out.ts'
-import { mustApplyAccess } from './access.ts'
+import { AFTER_DRILL } from './drill.ts'
 import type { RestoreRun } from './options.ts'
-import { mayBeDrill, patroniUse, restartPatroni } from './patroni.ts'
+import { type PatroniBefore, restartPatroni } from './patroni.ts'
+import type { RestoreMarker } from './progress.ts'
 
-/** The last lines of a whole restore. With Patroni, they have only the urgent steps, and fit on 80 × 24. */
-export async function showNextSteps(run: RestoreRun, members: Host[], hadPatroni: boolean) {
-  const { cluster, options, report, suggest } = run
+/**
+ * The last lines of a whole restore. With Patroni, they have only the urgent steps, and fit on 80 × 24.
+ * @throws the `undone` work, which the restore has not waited for
+ */
+export async function endRestore(
+  run: RestoreRun,
+  members: Host[],
+  { mayBeDrill }: RestoreMarker,
+  patroni: PatroniBefore,
+  undone: (Problem | undefined)[],
+) {
+  const problems = undone.filter(problem => problem !== undefined)
+  if (run.options.dryRun) return mayBeDrill ? run.suggest([]) : updateClientCredentials(run)
+  const steps = mayBeDrill ? AFTER_DRILL : await stepsForClients(run, members, patroni, problems)
+  if (!problems[0]) return run.suggest(steps)
+  throw new Problem(problems[0].exit, problems.map(({ message }) => message).join('\n'), {
+    ...problems[0].details,
+    state: 'the data is restored, and the cluster serves. Do not repeat the restore',
+    next: [...run.cluster.reminders.values(), steps],
+  })
+}
+
+async function stepsForClients(
+  run: RestoreRun,
+  members: Host[],
+  patroni: PatroniBefore,
+  problems: Problem[],
+) {
+  const { cluster, options, report } = run
   const absent = options.own.list('without')
   const limit = absent.length > 0 && listOption('--limit', members)
-  const use = hadPatroni ? 'yes' : await patroniUse(cluster)
+  const { isUsed, steps } = await restartPatroni(members[0]!, patroni, options.own.has('set-up'))
   // A run that fails after this point prints no `Next:`.
   await report(
-    use === 'yes' && warning('Patroni needs a restart: see “Restore under Patroni” in docs/restore.md'),
-    missingAuth(cluster),
+    isUsed && warning('Patroni needs a restart: see “Restore under Patroni” in docs/restore.md'),
     clientsToRestart(cluster),
   )
-  suggest([
-    mayBeDrill(run) &&
-      'In a drill, ignore all advice, and continue with step 4 of “Run a restore drill” in docs/restic.md. Otherwise:',
+  await updateClientCredentials(run)
+  return [
     absent.length > 0 && mustStayOff(absent),
-    (await mustApplyAccess(cluster)) && [
-      use === 'yes' && 'After the steps for Patroni below, run:',
-      runbookCommand('13-client-access', limit),
-    ],
+    problems.map(({ details }) => details.next),
     // The load balancers and the backups do not know new machines yet.
     options.own.has('set-up') && !absent.length && cluster.restoredPhase !== 'plain' && runbookCommand('all'),
-    use !== 'yes' && [runbookCommand('status'), runbookCommand('08-backup', '--now', limit)],
-    use !== 'no' && (await restartPatroni(members[0]!, use, options.own.has('set-up'))),
-  ])
+    !isUsed && [runbookCommand('status'), runbookCommand('08-backup', '--now', limit)],
+    steps,
+  ]
 }
 
 /** etcd does not answer a request with a token from before the restore. Patroni has its own steps. */

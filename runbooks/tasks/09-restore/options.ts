@@ -26,6 +26,7 @@ export type Own =
   | 'give-up'
   | 'foreign'
   | 'again'
+  | 'clients-updated'
 
 /** A run of 09-restore, with its options. */
 export type RestoreRun = Run<Own>
@@ -80,7 +81,7 @@ export const snapshotPath = ({ own }: Options<Own>): string | undefined => {
   return (isBackupName(value) || /^[0-9a-f]{8,64}$/.test(value)) && !existsSync(value) ? undefined : value
 }
 
-/** 09-restore with these words, --foreign if the snapshot needs it, and this run's choice of keys, --rehearse, --set-up, --plaintext and --without. */
+/** 09-restore with these words, --foreign if the snapshot needs it, and this run's choice of keys, --rehearse, --set-up, --plaintext, --clients-updated and --without. */
 export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[] = [], snapshot?: Snapshot) =>
   runbookCommand(
     '09-restore',
@@ -88,12 +89,20 @@ export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[]
     (['all-keys', 'only-deleted', 'rehearse'] as const).map(flag => options.own.has(flag) && `--${flag}`),
     words,
     snapshot && snapshot.manifest?.cluster !== cluster.name && '--foreign',
-    (['set-up', 'plaintext'] as const).map(flag => options.own.has(flag) && `--${flag}`),
+    (['set-up', 'plaintext', 'clients-updated'] as const).map(flag => options.own.has(flag) && `--${flag}`),
     listOption('--without', options.own.list('without')),
   )
 
 const KEYS: Own[] = ['keys', 'all-keys']
-const NOT_WITH_KEYS: Own[] = ['rehearse', 'give-up', 'from-survivor', 'set-up', 'without', 'again']
+const NOT_WITH_KEYS: Own[] = [
+  'rehearse',
+  'give-up',
+  'from-survivor',
+  'set-up',
+  'without',
+  'again',
+  'clients-updated',
+]
 
 /** The options that fit together. */
 export const COMBINATIONS: Pick<OptionSpec, 'excludes' | 'requires'> = {
@@ -106,6 +115,7 @@ export const COMBINATIONS: Pick<OptionSpec, 'excludes' | 'requires'> = {
     'all-keys': NOT_WITH_KEYS,
     rehearse: ['give-up', 'from-survivor', 'set-up', 'again'],
     plaintext: ['snapshot list', ...KEYS, 'give-up'],
+    'clients-updated': ['snapshot list', 'rehearse', 'give-up'],
   },
   requires: {
     keep: ['from-survivor'],

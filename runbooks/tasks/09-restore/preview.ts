@@ -20,7 +20,6 @@ import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups, copiesElsewhere } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { oldBackupDirectory, unlistedBackups } from '../../etcd/backup/unlisted.ts'
-import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
 import { MANY_KEYS } from '../../etcd/cluster/large-reads.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import { snapshotRevision } from './new-cluster.ts'
@@ -112,18 +111,6 @@ export async function showComparison(
       { next: 'In Kubernetes, restart kube-apiserver first, then the controllers and kubelets.' },
     ),
   )
-}
-
-/** Users, roles and the switch are a part of the data. Only a manifest shows the state in a snapshot. */
-export async function endsAuth({ cluster }: RestoreRun, { manifest }: Snapshot) {
-  if (manifest?.authentication || !(wantsAuth(cluster) || (await clusterHasAuth(cluster)))) return
-  const message =
-    manifest?.authentication === false
-      ? 'This snapshot has authentication off, so every certificate gets full access'
-      : 'If this snapshot has authentication off, every certificate gets full access'
-  return warning(message, {
-    next: ['switch it on after the restore:', runbookCommand('13-client-access')],
-  })
 }
 
 const SCHEMES = {

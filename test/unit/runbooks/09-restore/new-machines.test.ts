@@ -8,7 +8,6 @@ import { firewallRules } from '../../../../runbooks/etcd/inventory/paths.ts'
 import type { RestoreRun } from '../../../../runbooks/tasks/09-restore/options.ts'
 import { admitNewMachines } from '../../../../runbooks/tasks/09-restore/set-up.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { settings } from '../../etcd/backup/restic/fake-restic.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { lose } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
@@ -66,16 +65,6 @@ test('before a member starts at a new address, all members get their firewall ru
     })
   await w.run(admit, [], { ...w.cluster, members: w.cluster.members.with(2, moved) })
   assert.deepEqual(included, ['00 etcd1,etcd2,etcd3'])
-})
-
-test('only a restore with --set-up and restic may be a drill, which must ignore the other steps', async () => {
-  const withRestic = ({ backup }: ClusterSpec) => void Object.assign(backup, { elsewhere: settings() })
-  assert.match(
-    (await restored(['etcd3'], ['--set-up'], withRestic)).next,
-    /^In a drill, ignore all advice.*all.ts/s,
-  )
-  assert.doesNotMatch((await restored(['etcd3'], [], withRestic)).next, /drill/)
-  assert.doesNotMatch((await restored(['etcd3'], ['--set-up'])).next, /drill/)
 })
 
 /** The same three names on empty machines. */

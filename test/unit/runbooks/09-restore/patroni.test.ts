@@ -1,20 +1,19 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
 import { emitter } from '../../../../lib/output/events.ts'
 import { nextLines } from '../../../../lib/output/lines.ts'
 import { questionLines } from '../../../../lib/output/screen.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { CLIENTS } from '../../etcd/clients/programs.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { stopAll } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
+import { withClients } from './with-clients.ts'
 
 const RESTORE = ['--snapshot', snapshotOf(0).path]
-
-const withClients = (access = CLIENTS, answer = 'on') =>
-  restorable(3, cluster => Object.assign(cluster, { access }), {
-    output: (_, script) => (script.startsWith('auth_state') ? answer : undefined),
-  })
 
 /** A cluster without `access`. It has Patroni's keys while its data matches. */
 const adopted = (data: RegExp, end = 'complete') => {
@@ -47,8 +46,8 @@ const CONDITIONAL = /Ignore this if no Patroni/
 
 test('after a restore, the last primary must lead before Patroni starts on another node', async () => {
   const clusters = {
-    'authentication on': withClients(),
-    'authentication off': withClients(CLIENTS, 'off'),
+    'authentication on': await withClients(CLIENTS, ({ etcd }) => Object.assign(etcd, { on: true })),
+    'authentication off': await withClients(CLIENTS),
     'keys only before the restore': adopted(/^old/),
     'keys only in the snapshot': adopted(/^restored/),
   }
@@ -124,7 +123,7 @@ test('the operator learns to stop the replicas while the old cluster still runs,
 })
 
 test('a restore names Debian’s unit with each stop of Patroni, and checks the stop', async () => {
-  const w = withClients()
+  const w = await withClients(CLIENTS)
   await w.restore(RESTORE)
   for (const advice of [w.events, w.next()])
     assert.match(
@@ -149,7 +148,7 @@ test('with several Patroni clusters, no step stops the primary of another cluste
 
 test('the first question of a restore names the effect on PostgreSQL', async () => {
   for (const words of [RESTORE, ['--from-survivor', '--without', 'etcd2,etcd3']]) {
-    const w = withClients()
+    const w = await withClients(CLIENTS, ({ etcd }) => Object.assign(etcd, { on: true }))
     if (words !== RESTORE)
       for (const name of ['etcd2', 'etcd3']) {
         w.wipe(name)
@@ -160,25 +159,16 @@ test('the first question of a restore names the effect on PostgreSQL', async () 
   }
 })
 
-test('a restore warns before its question if it switches authentication off, and again afterwards', async () => {
+test('without access, a restore warns before its question if it may switch authentication off', async () => {
   for (const [authentication, expected] of [
-    [false, /"This snapshot has authentication off.*13-client-access/],
-    [undefined, /"If this snapshot has authentication off.*13-client-access/],
+    [false, /"This snapshot has authentication off/],
+    [undefined, /"If this snapshot has authentication off/],
     [true, /^(?!.*authentication off)/],
   ] as const) {
-    const w = withClients(CLIENTS, authentication ? 'on' : 'off')
+    const w = await withClients(undefined)
     const snapshot = snapshotOf(1)
     w.addBackup('etcd1', { ...snapshot, manifest: { ...snapshot.manifest, authentication } })
-    let before = ''
-    w.onAsked(() => {
-      before ||= JSON.stringify(w.events.splice(0))
-    })
-    await w.restore(['--snapshot', 'latest'])
-    assert.match(before, expected)
-    assert.equal(
-      /Authentication is off, although.*13-client-access/.test(JSON.stringify(w.events)),
-      !authentication,
-    )
+    assert.match(await eventsOf(w, ['--snapshot', 'latest', '--dry-run']), expected)
   }
 })
 
@@ -190,7 +180,7 @@ test('--keep warns about Patroni, although the side that serves has none of its 
 })
 
 test('the question of a restore fits on 80 × 24 with its warnings about Patroni and access', async () => {
-  const w = withClients()
+  const w = await withClients(CLIENTS)
   const snapshot = snapshotOf(1)
   w.addBackup('etcd1', { ...snapshot, manifest: { ...snapshot.manifest, authentication: false } })
   let text = ''
@@ -199,12 +189,12 @@ test('the question of a restore fits on 80 × 24 with its warnings about Patroni
   await w.restore(['--snapshot', 'latest'])
   const rows = [...text.match(/.{1,80}/g)!, ...questionLines(`${w.asked[0]}\nType demo to continue: `, 80)]
   const screen = rows.slice(-24).join('\n')
-  for (const reason of [/authentication off/, /passwords/, /lose\s+rows/, /systemctl stop patroni/])
+  for (const reason of [/authentication, rights/, /passwords/, /lose\s+rows/, /systemctl stop patroni/])
     assert.match(screen, reason)
 })
 
 test('the last screen of a restore has the machines that must stay off, and ends with the steps for Patroni', async () => {
-  const w = withClients()
+  const w = await withClients(CLIENTS, ({ etcd }) => Object.assign(etcd, { on: true }))
   for (const name of ['etcd2', 'etcd3']) {
     w.wipe(name)
     w.switchOff(name)
@@ -212,16 +202,91 @@ test('the last screen of a restore has the machines that must stay off, and ends
   await w.restore(['--from-survivor', '--without', 'etcd2,etcd3', '--yes'])
   const rows = nextLines(w.next(), 74).flatMap(line => `      ${line}`.match(/.{1,80}/g)!)
   const screen = rows.slice(-23).join('')
-  assert.match(
-    screen,
-    /etcd2, etcd3 must stay off.*After the steps.*13-client-access.ts --limit etcd1.*Restart Patroni now/,
-  )
+  assert.match(screen, /etcd2, etcd3 must stay off.*Restart Patroni now/)
   assert.match(screen, ORDER)
   assert.doesNotMatch(screen, /Restart Patroni now.*runbooks\//)
 })
 
 test('after a restore on new machines, Patroni gets the new addresses before its restart', async () => {
   const NEW_ADDRESSES = /first write them under etcd3.hosts.*systemctl restart patroni/
-  assert.match(await eventsOf(withClients(), [...RESTORE, '--set-up']), NEW_ADDRESSES)
-  assert.doesNotMatch(await eventsOf(withClients()), NEW_ADDRESSES)
+  assert.match(await eventsOf(await withClients(CLIENTS), [...RESTORE, '--set-up']), NEW_ADDRESSES)
+  assert.doesNotMatch(await eventsOf(await withClients(CLIENTS)), NEW_ADDRESSES)
+})
+
+const node = (host: number, role: string, more = {}) => ({
+  [`/db/main/members/pg${host}`]: {
+    api_url: `http://10.0.1.${host}:8008/patroni`,
+    role,
+    state: 'running',
+    ...more,
+  },
+})
+
+/** Patroni in a namespace that the inventory does not list. */
+const withNodes = async (...nodes: object[]) => {
+  const w = await withClients(undefined)
+  w.etcd.on = false
+  w.scan.keys = Object.assign({ '/db/main/initialize': '', '/db/main/config': {} }, ...nodes)
+  return w
+}
+const PRIMARY = node(1, 'primary')
+
+test('a running replica refuses a restore before its question, also in a dry run', async () => {
+  for (const replica of [{}, { state: 'streaming' }, { state: 'stopped', pause: true }])
+    for (const words of [RESTORE, [...RESTORE, '--dry-run']]) {
+      const w = await withNodes(PRIMARY, node(2, 'replica', replica))
+      const { exit, message, details }: Problem = await w.restore(words).catch(error => error)
+      assert.deepEqual(
+        [exit, message, w.asked],
+        [5, 'Patroni still runs a replica on 10.0.1.2 (/db/main/)', []],
+      )
+      assert.match(adviceText(details.next), /systemctl stop patroni.*--clients-updated/s)
+      assert.doesNotMatch(w.log.join(), /systemctl/)
+    }
+})
+
+test('a replica that starts during the question also refuses the restore', async () => {
+  const w = await withNodes(PRIMARY)
+  w.onAsked(() => Object.assign(w.scan.keys, node(2, 'replica')))
+  await assert.rejects(w.restore(RESTORE), { exit: 5, message: /still runs a replica/ })
+  assert.doesNotMatch(w.log.join(), /systemctl/)
+})
+
+test('if etcd shows only the primary, the run deletes the old keys, and prints only the restart', async () => {
+  for (const primary of ['primary', 'master', 'standby_leader']) {
+    const w = await withNodes(node(1, primary), node(2, 'replica', { state: 'stopped' }))
+    const events = await eventsOf(w)
+    assert.deepEqual([w.deleted.length, w.deleted.at(-1)], [6, '/db/main/leader'])
+    assert.doesNotMatch(events, /stop patroni|for key in/i)
+    assert.match(events, /systemctl restart patroni.*Only when it leads.*systemctl start patroni/)
+  }
+})
+
+test('if a replica may run, the restore keeps the old keys, and prints all steps', async () => {
+  const [down, overridden] = [
+    await withNodes(PRIMARY, node(2, 'replica')),
+    await withNodes(PRIMARY, node(2, 'replica')),
+  ]
+  stopAll(down)
+  const lockedOut = await withNodes()
+  for (const w of [down, overridden, lockedOut]) {
+    assert.match(
+      await eventsOf(w, w === overridden ? [...RESTORE, '--clients-updated'] : RESTORE),
+      /stop patroni.*for key in.*restart patroni/,
+    )
+    assert.deepEqual(w.deleted, [])
+  }
+})
+
+test('the nodes in the restored keys neither block a resumed restore nor count as checked', async () => {
+  for (const restored of [{}, node(2, 'replica')]) {
+    const w = await withNodes(PRIMARY)
+    w.onRequest(() => w.log.some(line => line.includes('alarm disarm')) && w.killAfter(0))
+    await assert.rejects(w.restore(RESTORE))
+    w.onRequest(() => {})
+    w.killAfter(Number.POSITIVE_INFINITY)
+    Object.assign(w.scan.keys, restored)
+    assert.match(await eventsOf(w, []), /for key in/)
+    assert.deepEqual(w.deleted, [])
+  }
 })

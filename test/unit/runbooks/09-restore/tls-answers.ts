@@ -5,7 +5,7 @@ import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { authority, spec } from '../../etcd/pki/fixtures.ts'
 import { entry } from './data-functions.ts'
 
-const ca = await authority('ecdsa-p256', new Date())
+export const ca = await authority('ecdsa-p256', new Date())
 const sans = [11, 12, 13, 14, 15].map(host => `IP:10.0.0.${host}` as const)
 const { certificate } = await issue(spec({ sans }), ca, new Date())
 const sha256 = 'a'.repeat(64)
@@ -22,3 +22,6 @@ for (const pair of (['server', 'peer', 'client'] as const).map(paths.pair)) {
   TLS_ANSWERS[`text ${pair.directory}/.sums`] = `${sha256}  tls.crt\n${sha256}  tls.key\n`
   for (const path of [pair.certificate, pair.key]) TLS_ANSWERS[`file ${path}`] = { ...FILE, sha256 }
 }
+TLS_ANSWERS[`text ${paths.pair('client').certificate}`] = (
+  await issue(spec({ sans, commonName: 'root' }), ca, new Date())
+).certificate

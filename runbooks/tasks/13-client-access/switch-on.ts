@@ -1,0 +1,39 @@
+import { failed, type Problems, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { compare } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { recheck } from '../../../lib/steps/wait.ts'
+import { isAuthEnabled } from '../../etcd/clients/users.ts'
+import { endWatches, markOpenWatches } from '../../etcd/service/revoke.ts'
+import { allUsers, recreateUsers } from './user-resources.ts'
+
+/** Switches authentication on, and ends the watches from before. `notReady` has the caller's checks, which run again. */
+export async function switchOn(run: Run, member: Host, notReady: () => Problems) {
+  const { cluster, change } = run
+  await markOpenWatches(run, member)
+  await change('Switch authentication on', [member], async () => {
+    // A question may have been open for hours.
+    await recheck(cluster, () => [missingUsers(member), notReady()])
+    await member.change`
+      ${await recreateUsers(member)}
+      etcdctl auth enable`
+    await recheck(cluster, async () => !(await isAuthEnabled(member)) && authUnknown(member))
+  })
+  await endWatches(run)
+}
+
+export function authUnknown({ name }: Host) {
+  return failed(`${name} does not confirm that authentication is on`, {
+    state: 'the users exist, but every certificate may still have full access',
+    next: ['find the cause, then run the same command again:', runbookCommand('status')],
+  })
+}
+
+export const usersAreMissing = () =>
+  refused('Authentication stays off: it would lock out clients that have no user yet', {
+    next: 'run the same command again',
+  })
+
+async function missingUsers(member: Host) {
+  return (await compare(member, await allUsers(member))).length > 0 && usersAreMissing()
+}
