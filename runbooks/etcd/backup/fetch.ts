@@ -13,6 +13,7 @@ import { type Advice, failed, refused } from '../../../lib/errors/problem.ts'
 import type { Emit } from '../../../lib/output/events.ts'
 import { progressMeter } from '../../../lib/output/meter.ts'
 import { backupPath, replaceFile, writeOnce } from '../../../lib/resources/local-files.ts'
+import { protectOutput, secretWouldBeLogged } from '../../../lib/ssh/sudo.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
@@ -111,6 +112,9 @@ export const fetchBackup = (
     name: host.name,
     place: `on ${manifest.member}`,
     ifDamaged: 'run the same command again. If it fails again, use another backup',
-    // The dd of old Rust coreutils drops its last bytes in a pipe.
-    send: stdout => host.$({ ...dataTimeout(host.cluster), stdout })`cat ${from}`,
+    send: stdout => {
+      if (host.sudoLogs?.output) throw secretWouldBeLogged(host, protectOutput(host))
+      // The dd of old Rust coreutils drops its last bytes in a pipe.
+      return host.$({ ...dataTimeout(host.cluster), stdout })`cat ${from}`
+    },
   })

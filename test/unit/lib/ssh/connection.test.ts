@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Event } from '../../../../lib/output/events.ts'
 import { sshConnector } from '../../../../lib/ssh/connection.ts'
@@ -154,7 +154,6 @@ test('a failed login makes the host unreachable, and its reads throw', async t =
 
 for (const [logs, sudo, level, exit] of [
   ['nothing', '"$@"', undefined, 0],
-  ['output', '"$@" | cat', 'warn', 0],
   ['input', 'cat | "$@"', 'fail', 5],
 ] as const)
   test(`if sudo logs ${logs}, the upload of a secret exits with code ${exit}`, { skip }, async t => {
@@ -170,6 +169,50 @@ for (const [logs, sudo, level, exit] of [
       const result = await send().catch(error => error)
       assert.equal(result.exit ?? result.exitCode, exit)
     }
+  })
+
+const logged = async (t: TestContext, sudo: string) => {
+  const { run } = localSsh(t, { sudo: `shift; ${sudo} | tee /run/etcd-runbooks/log` }, { user: 'nobody' })
+  const { cluster, connections } = await connectCluster(demo, ssh, factCache())
+  t.after(connections.get(cluster.members[0]!.machine)!.close)
+  return { host: cluster.members[0]!, run }
+}
+
+test(
+  'if sudo logs its output, reads are encrypted, and keep their exit codes',
+  needs('root', 'openssl'),
+  async t => {
+    const { host, run } = await logged(t, '"$@"')
+    const [path, text] = ['/run/etcd-runbooks/secret', 'hunter2 ü\n'.repeat(50_000)]
+    writeFileSync(`${run}/secret`, text)
+    const chunks: Buffer[] = []
+    await host.$({ stdout: bytes => void chunks.push(bytes) })`cat ${path}`
+    const failure = await host.$({ nothrow: true })`cat ${path}; (exit 7); echo unreached`
+    assert.deepEqual(
+      [await host.text(path), String(Buffer.concat(chunks)), failure.stdout],
+      [text, text, text],
+    )
+    assert.deepEqual(
+      [failure.exitCode, await host.output('false'), sudoLogProblem(host)],
+      [7, undefined, undefined],
+    )
+    const log = readFileSync(`${run}/log`, 'latin1')
+    assert.ok(log.length > 2 * text.length)
+    assert.doesNotMatch(log, /hunter2/)
+  },
+)
+
+for (const [cause, sudo] of [
+  ['sudo also logs its input', 'cat | "$@"'],
+  [
+    'openssl fails',
+    'OPENSSL_CONF=/run/etcd-runbooks/openssl.cnf; export OPENSSL_CONF; printf "openssl_conf=a\\n[a]\\nalg_section=b\\n[b]\\ndefault_properties=provider=none\\n" >$OPENSSL_CONF; "$@"',
+  ],
+] as const)
+  test(`logged output is refused if ${cause}, and reads still work`, { skip }, async t => {
+    const { host } = await logged(t, sudo)
+    assert.deepEqual([host.sudoLogs?.output, sudoLogProblem(host)?.exit], [true, 5])
+    assert.equal(await host.output('echo 42'), '42')
   })
 
 test('a syntax error names its file and line, and breaks only the scripts that use the file', {

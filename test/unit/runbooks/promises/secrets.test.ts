@@ -105,14 +105,24 @@ describe('Secrets stay secret', () => {
     assert.deepEqual([fetchTo, join(fetchTo, fetched)].map(modeOf), ['700', '600'])
   })
 
-  test('preflight refuses a host whose sudo logs its input, and warns if sudo logs its output', async () => {
+  test('preflight refuses a host whose sudo logs its input or its unencrypted output', async () => {
     const w = emptyHosts([], { sudoLogs: { input: true, output: false } })
     await assert.rejects(w.run(all), { exit: 5 })
     assert.match(shown(w), /sudo logs all input/)
     assert.deepEqual(w.log, [])
     const other = emptyHosts([], { sudoLogs: { input: false, output: true } })
-    await other.run(preflight)
-    assert.match(shown(other), /"warning".*sudo logs all output/)
+    const refusal = await other.run(preflight).catch(problem => problem)
+    assert.equal(refusal.exit, 5)
+    assert.match(JSON.stringify([refusal.message, refusal.details]), /sudo logs all output.*install openssl/)
+  })
+
+  test('no snapshot is fetched through a logged output, but the member keeps the backup', async () => {
+    const sudoLogs = { input: false, output: false }
+    const w = await secured([], { sudoLogs })
+    sudoLogs.output = true
+    w.onRequest((_, { text }) => assert.doesNotMatch(text, /^cat \S+\.db/))
+    await assert.rejects(w.run(backup, ['--now']), { exit: 5, message: /a snapshot to its I\/O log/ })
+    assert.match(w.log.join(), /systemctl start.* etcd-backup.service/)
   })
 
   test('the diff of an unmanaged file hides passwords, and is only a checksum if the file is private', async () => {
