@@ -162,15 +162,15 @@ END
     # shellcheck disable=SC2086 # a name and its options
     run -5 runbook $book --adopt
     [[ $output == *'/srv/etcd holds the data of another etcd'*'of node1, version 3.'* ]]
-    [[ $output == *'snapshot save'*'systemctl disable --now'*'all.ts'*'--adopt'*'--snapshot old-etcd.db --foreign'* ]]
+    [[ $output == *'snapshot save'*'systemctl disable --now'*'all.ts'*'--adopt'*'--snapshot backups/old-etcd.db --foreign'* ]]
   done
-  follow ssh
+  follow 'ssh|mkdir'
   runbook 02-unit --adopt --yes
   runbook 04-cluster
   each grep -q '^listen-client-urls: https:[^ ]*$' /etc/etcd/etcd.yaml
-  run -2 runbook 09-restore --snapshot old-etcd.db --confirm-cluster "$LAB"
+  run -2 runbook 09-restore --snapshot backups/old-etcd.db --confirm-cluster "$LAB"
   [[ $output == *'has no manifest'*'--foreign'* ]]
-  runbook 09-restore --snapshot old-etcd.db --foreign --confirm-cluster "$LAB"
+  runbook 09-restore --snapshot backups/old-etcd.db --foreign --confirm-cluster "$LAB"
   all_serve
   [ "$(ctl etcd3 get --prefix '' | xargs)" = '/theirs precious' ]
 }

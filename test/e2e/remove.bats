@@ -112,9 +112,10 @@ bring_back() {
   run -0 remove --skip-backup
   [[ $output == *'lose all later writes'*'Bring it back'* ]]
   cd "$BATS_TEST_TMPDIR"
-  on etcd1 cat "$(grep -o '/var/lib/etcd/etcd1\S*removed-\S*' <<<"$output" | tail -n 1)/member/snap/db" >removed.db
+  mkdir backups
+  on etcd1 cat "$(grep -o '/var/lib/etcd/etcd1\S*removed-\S*' <<<"$output" | tail -n 1)/member/snap/db" >backups/removed.db
   eval "$(grep '^openssl' "$ROOT/docs/hosts.md")"
-  bring_back "$(grep -A 1 '^npx zx .* removed.snapshot' "$ROOT/docs/hosts.md" | sed 's/$/ --adopt/')"
+  bring_back "$(grep -A 1 '^npx zx .*/removed.snapshot' "$ROOT/docs/hosts.md" | sed 's/$/ --adopt/')"
   [ "$(etcdctls etcd2 get /late --print-value-only)" = precious ]
 }
 

@@ -37,9 +37,9 @@ END
     on "$host" env ETCDCTL_API=3 /opt/etcd/bin/etcdctl put "/of-$host" yes
   done
   run -5 runbook all --yes
-  follow ssh
+  follow 'ssh|mkdir'
   runbook all --adopt --yes
-  runbook 09-restore --snapshot old-etcd.db --foreign --confirm-cluster "$LAB"
+  runbook 09-restore --snapshot backups/old-etcd.db --foreign --confirm-cluster "$LAB"
   keys_back etcd2
   [ "$(value /of-etcd1) $(value /of-etcd2)" = 'yes yes' ]
 }

@@ -135,13 +135,15 @@ test('the advice saves the other etcd before it stops it', async () => {
     'zx runbooks/17-adopt.ts --from 10.0.0.11 --hosts adopted/hosts.yaml\n',
     'zx runbooks/17-adopt.ts\n',
     '--endpoints=http://10.0.0.11:2379 snapshot save /root/old-etcd.db',
+    '>backups/.gitignore',
+    '>backups/old-etcd.db',
     'The data on etcd1, etcd2 cannot be compared',
     ...[11, 12].map(
       n =>
         `ssh 10.0.0.${n} "systemctl disable --now etcd.service && mv -T /var/lib/etcd/member /var/lib/etcd/member.old"\n`,
     ),
     'zx runbooks/all.ts --adopt',
-    '09-restore.ts --snapshot old-etcd.db --foreign',
+    '09-restore.ts --snapshot backups/old-etcd.db --foreign',
     '--all-keys --only-deleted --database etcd2:/var/lib/etcd/member.old/snap/db',
   )
   inOrder(

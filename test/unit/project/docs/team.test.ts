@@ -72,9 +72,18 @@ test("a printed command finds the operator's own runbook", t => {
   assert.deepEqual(launcher('20-journal', call), ['zx', 'runbooks/20-journal.ts'])
 })
 
-test('git ignores the archives for install.from: push', needs('git'), () => {
-  const commands = page.match(/^ *(git init|echo .* >\.gitignore).*/gm)!.join('\n')
+test('git takes the inventory and own runbooks, but no key, snapshot or archive', needs('git'), () => {
+  const commands = page.match(/^ *(git init|printf .* >\.gitignore).*/gm)!.join('\n')
   const folder = temporaryFolder()
   execSync(commands, { cwd: folder, stdio: 'ignore' })
-  execFileSync('git', ['check-ignore', 'archives/etcd.tar.gz'], { cwd: join(folder, 'infra') })
+  const ignored = [
+    'archives/etcd.tar.gz',
+    'new-ca.key',
+    'old.db',
+    'certificates/admin-key.pem',
+    'passphrases',
+  ]
+  const taken = ['hosts.yaml', '.gitmodules', '.gitlab-ci.yml', 'etcd-runbooks', 'runbooks/20-journal.ts']
+  const printed = execFileSync('git', ['check-ignore', ...ignored, ...taken], { cwd: join(folder, 'infra') })
+  assert.deepEqual(String(printed).trim().split('\n'), ignored)
 })
