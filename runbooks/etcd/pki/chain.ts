@@ -31,6 +31,18 @@ export const certificationPath = (pem: string, cas: string, now: Date): X509Cert
   return path
 }
 
+/** The root of a certificate whose chain has an intermediate CA. `isTrusted`: `cas` has that root. */
+export const rootAboveIntermediate = (pem: string, cas: string) => {
+  const intermediate = certificationPath(pem, cas, new Date()).findLast(
+    one => one.ca && !issuerAmong(one, [one]),
+  )
+  if (!intermediate) return undefined
+  return {
+    name: nameOf(intermediate.issuer),
+    isTrusted: Boolean(issuerAmong(intermediate, readableCertificates(cas))),
+  }
+}
+
 /** The issuer that expires first, if it expires before the certificate. The certificate stops working at that time. */
 export const limitingIssuer = (pem: string, cas: string, now: Date) => {
   const path = certificationPath(pem, cas, now)

@@ -166,7 +166,7 @@ describe('a company CA', needs('openssl'), () => {
   })
 
   test('05-pki names the issuer that expires first, in one warning and in its table', async () => {
-    const demo = provided('soon', 'root')
+    const demo = provided('soon', 'root', ACCESS)
     assert.match(await expiryWarningsOf(demo), /^The CA “Acme etcd” is valid only until .*$/)
     const w = simulate(demo)
     await w.run(pki)
