@@ -57,6 +57,7 @@ export default runbook(
     title: 'HAProxy',
     summary: 'Set up load balancers and a virtual IP',
     targetHosts: 'loadBalancers',
+    extraCommonOptions: ['confirm-cluster'],
     examples: [
       'zx runbooks/07-haproxy.ts --dry-run  # show what would change',
       'zx runbooks/07-haproxy.ts            # apply it; clients reconnect once',

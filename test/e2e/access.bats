@@ -21,7 +21,7 @@ teardown_file() {
 # clients ACCESS: sets `access` in the inventory, and runs 13
 clients() {
   alter "/^    members:\$/i\\    access: { $1 }"
-  runbook 13-client-access --yes
+  runbook 13-client-access --yes --confirm-cluster "$LAB"
 }
 
 # hand_over NAME: copies the client's folder to a host
@@ -133,7 +133,7 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
   logs_in() { etcdctls etcd1 --user "$1:$2" endpoint health; }
   password=$ROOT/test/lab/pki/$LAB/access/web/password
   set_access 'team-a: { all: true }'
-  runbook 13-client-access --yes
+  runbook 13-client-access --yes --confirm-cluster "$LAB"
   old=$(cat "$password")
   runbook 08-backup --now
   set_access 'team-a: /team-a/'

@@ -110,7 +110,7 @@ END
   CHECK=/root/hidden-tls.pem as_load_balancer member list
 
   sed -i '/^    loadBalancers:$/d; /^      lb1:/d' "$INVENTORY"
-  runbook 07-haproxy --yes
+  runbook 07-haproxy --confirm-cluster "$LAB"
   CHECK=/root/hidden-tls.pem run ! as_load_balancer member list
   etcdctls etcd1 member list
 }

@@ -87,7 +87,7 @@ has_key() { [ "$(ctl "$1" get /kept --print-value-only)" = yes ]; } # HOST
 @test 'a removed load balancer gets a new certificate only on purpose' {
   cp "$INVENTORY" "$BATS_TEST_TMPDIR/old.yaml"
   edit '/loadBalancers:/,+1d'
-  runbook all --yes
+  runbook all --yes --confirm-cluster "$LAB"
   cp "$BATS_TEST_TMPDIR/old.yaml" "$INVENTORY"
   run -5 runbook all --yes
   [[ $output == *'lb1 left the cluster'* ]]

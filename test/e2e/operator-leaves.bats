@@ -202,7 +202,7 @@ reads() { request kv/range '{"key": "L3dlYi9h"}' "$1"; }
   [[ $output == *'shop can still connect'* ]]
   run -10 runbook all --dry-run
   connects 2379 <"$KEPT/removed"
-  runbook all --yes --allow-downtime
+  runbook all --yes --allow-downtime --confirm-cluster "$LAB"
   run ! connects 2379 <"$KEPT/removed"
   runbook all --dry-run
   runbook status

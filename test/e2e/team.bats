@@ -93,7 +93,7 @@ accepts() { curl -fsSk --cert "$1" --key "$2" "https://$(address etcd1):2379/ver
   [[ $output == *'is older than the cluster'*'05-pki.ts --fetch'* ]]
   accepts "${crm[@]}"
   update b
-  as b 13-client-access --yes
+  as b 13-client-access --yes --confirm-cluster "$LAB"
   push b
   run ! accepts "${crm[@]}"
   accepts "$TEAM/a/pki/$LAB"/access/shop/shop.{crt,key}
@@ -115,7 +115,7 @@ accepts() { curl -fsSk --cert "$1" --key "$2" "https://$(address etcd1):2379/ver
   accepts "$check" "$check"
   edit b '/loadBalancers:/,+1d'
   run -10 as b all --dry-run --verbose
-  as b all --yes
+  as b all --yes --confirm-cluster "$LAB"
   run ! accepts "$check" "$check"
   all_serve
 }

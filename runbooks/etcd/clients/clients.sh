@@ -1,8 +1,9 @@
 # shellcheck shell=sh
 # Users, roles and connections. The last line of a list is `complete` on success.
 
-login_error() { # NAME PASSWORD_UPLOAD: prints etcdctl's error, if any
-  { etcdctl --user="$1" get x <"$SESSION/$2" >/dev/null; } 2>&1 || :
+login_error() { # NAME [PASSWORD_UPLOAD]: prints etcdctl's error, if any. Without an upload, the password is wrong
+  if [ $# = 2 ]; then cat "$SESSION/$2"; else echo no-such-password; fi |
+    { etcdctl --user="$1" get x >/dev/null; } 2>&1 || :
 }
 
 all_newer_than_3_4() { # fails if a member does not answer

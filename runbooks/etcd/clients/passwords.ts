@@ -8,6 +8,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
 import { Secret } from '../../../lib/util/secret.ts'
 import { type ClientFolder, previousFolders, roleOf, usesGateway } from './access.ts'
+import { readUsersAndRoles } from './users.ts'
 
 // Clients of the HTTP gateway log in with a password. The file `password` in their folder is its only source.
 
@@ -66,7 +67,20 @@ export const isPasswordRejected = async (member: Host, folder: ClientFolder): Pr
 
 /** False only if etcd reports that the user has no password. It does so only while authentication is on. */
 export const mayHavePassword = async (member: Host, user: string): Promise<boolean> =>
-  !(await loginError(member, user, 'unknown')).includes('no password user')
+  !(await member.output(sh`login_error ${user}`))?.includes('no password user')
+
+/** etcd cannot show that a password is random. So an empty role with this name records it, also in each snapshot. */
+export const discardedPasswordRole = (user: string): string => `${user}:password-discarded`
+
+/** Those of `names` that may have a password which the runbooks have not discarded. Ask only while authentication is on. */
+export const withUnknownPassword = async (member: Host, names: string[]): Promise<string[]> => {
+  const managed = names.filter(name => !member.cluster.unmanagedUsers.includes(name))
+  const [{ users, roles }, ...found] = await Promise.all([
+    readUsersAndRoles(member),
+    ...managed.map(name => mayHavePassword(member, name)),
+  ])
+  return managed.filter((name, at) => found[at] && users.has(name) && !roles.has(discardedPasswordRole(name)))
+}
 
 /** Whether the folder has had another password. That password may be known to a former operator. */
 export const hasChangedPassword = (folder: ClientFolder): boolean => {

@@ -7,6 +7,7 @@ import { type ClusterState, serving } from '../cluster/state.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { CA_KINDS, hasProvidedCertificates } from '../pki/ca.ts'
 import { inspectCertificate } from '../pki/certificate.ts'
+import { earlierCertificates } from '../pki/earlier-certificates.ts'
 import { installedCertificates } from '../pki/host-certificates.ts'
 import { clientCertificates, localRecord, mergeRecords, REVOKED, type Recorded } from '../pki/local-record.ts'
 import { usedPairs } from '../pki/provided.ts'
@@ -21,6 +22,8 @@ export type UnownedCertificate = Recorded & {
   isAccepted: boolean
   /** Where the inventory still uses the same certificate, such as `certificates/admin.pem`. */
   usedAs?: string
+  /** Its owner stays, but the operator has revoked a later certificate of that owner. */
+  isEarlier?: boolean
 }
 
 /** What a run is about to change, for its plan. */
@@ -50,7 +53,7 @@ const mayReturn = (state: ClusterState, gone: { name: string }[]): string[] => {
 }
 
 /**
- * The recorded certificates whose owner the inventory no longer has, and those that the operator has revoked.
+ * The recorded certificates whose owner the inventory no longer has, and those that the operator has revoked, with their predecessors.
  * It also works with an old or missing PKI directory, from the records of the members.
  * @throws Problem exit 5 if the members have recorded too many certificates
  */
@@ -81,7 +84,10 @@ export const unownedCertificates = async (
   }
 
   const files = usedPairs(state).map(({ file }) => file)
-  const current = record.filter(one => !one.isRetired && (one.kind === 'client' || away.includes(one.name)))
+  const earlier = new Set(crls.length ? earlierCertificates(state, record, new Set(crls.flat())) : [])
+  const current = record.filter(
+    one => !one.isRetired && (one.kind === 'client' ? !earlier.has(one) : away.includes(one.name)),
+  )
   const useOf = ({ kind, serial }: Recorded): string | undefined => {
     const copies = files.filter(({ certificates }) => certificates[0]?.serialNumber === serial)
     if (copies.length) return [...new Set(copies.map(({ shown }) => shown))].join(', ')
@@ -105,14 +111,15 @@ export const unownedCertificates = async (
     .filter(({ serial }) => !known.has(serial))
     .map(({ path, serial }): Recorded => ({ kind: 'client', name: path, serial, isRetired: true }))
   const unowned = [...record, ...mergeRecords(unknownHere), ...signedByHand]
-    .filter(one => one.isRetired || retired.includes(one.serial) || !hasOwner(one))
+    .filter(one => one.isRetired || retired.includes(one.serial) || earlier.has(one) || !hasOwner(one))
     .map(one => ({
       ...one,
+      isEarlier: earlier.has(one) && !retired.includes(one.serial) && hasOwner(one),
       isAccepted: crls.length ? crls.some(crl => !crl.includes(one.serial)) : !one.isRetired,
       usedAs: useOf(one),
     }))
     // Without pki.from, hosts share no certificate. So the record has only another name for the same machine.
-    .filter(({ usedAs, isRetired }) => isProvided || isRetired || !usedAs)
+    .filter(({ usedAs, isRetired, isEarlier }) => (isProvided && !isEarlier) || isRetired || !usedAs)
 
   // A certificate that was never seen on a host counts once its machine is gone. So a killed renewal causes no revocation.
   const seen = (attempt(() => localRecord(state)) ?? []).filter(({ isUnconfirmed }) => !isUnconfirmed)

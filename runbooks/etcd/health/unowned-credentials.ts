@@ -11,6 +11,7 @@ import {
 import { type Cluster, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { listedFew, names } from '../../../lib/util/text.ts'
 import { installedNames, refusalForUserName } from '../clients/host-users.ts'
+import { withUnknownPassword } from '../clients/passwords.ts'
 import { restoredAccess } from '../clients/restored.ts'
 import { excessRights } from '../clients/rights.ts'
 import {
@@ -27,6 +28,7 @@ import { type ClusterState, inspect, serving } from '../cluster/state.ts'
 import { revokedFile } from '../inventory/paths.ts'
 import { localRecord } from '../pki/local-record.ts'
 import { restartIfStillConnected, withOpenWatches } from '../pki/revocation.ts'
+import { openToCompany } from './company-root.ts'
 import { isRevocable, type UnownedCertificate, unownedCertificates } from './unowned-certificates.ts'
 
 // Certificates, users, rights and watches that still work, although the inventory has no owner for them. status and all.ts report them.
@@ -90,8 +92,18 @@ const formerHosts = (accepted: UnownedCertificate[]): Problem[] =>
 const removedClients = (accepted: UnownedCertificate[], withUser: string[]): Problem[] => {
   const clients = accepted.filter(({ kind }) => kind === 'client')
   const begun = clients.filter(({ name, isRetired }) => isRetired && !withUser.includes(name))
-  const removed = [...clients.filter(({ isRetired }) => !isRetired), ...withUser.map(name => ({ name }))]
+  const earlier = clients.filter(({ isEarlier }) => isEarlier)
+  const removed = [
+    ...clients.filter(({ isRetired, isEarlier }) => !isRetired && !isEarlier),
+    ...withUser.map(name => ({ name })),
+  ]
   return [
+    earlier.length > 0 &&
+      problem(
+        'removed-client',
+        `The revocation of ${ownersOf(earlier)} has left earlier certificates valid`,
+        ['make sure that each client uses its current folder. Then revoke them:', CLIENT_ACCESS],
+      ),
     removed.length > 0 &&
       problem(
         'removed-client',
@@ -116,6 +128,20 @@ const unknownUsers = (users: string[]): Problem | false =>
     'Delete all other users:',
     REVOKE_UNLISTED,
   ])
+
+/** An adopted or moved cluster keeps the password of root. A client may still log in with it, so no run discards it automatically. */
+const adminPassword = (admins: string[]): Problem | false =>
+  admins.length > 0 &&
+  problem(
+    'unlisted-user',
+    `A password may give full access as ${describeUsers(admins)}, with the certificate of any client`,
+    [
+      'if a client still needs that password, list the user in the inventory, next to members:',
+      paste('unmanagedUsers: [NAME]'),
+      'Otherwise discard it. The admin certificate keeps working:',
+      REVOKE_UNLISTED,
+    ],
+  )
 
 /** The users that --revoke-unlisted must leave. */
 export const undeletableUsers = (users: string[]): Problem | false => {
@@ -161,11 +187,12 @@ const memberWithAuth = async (state: ClusterState) => {
 const readUsers = async (state: ClusterState) => {
   const member = await memberWithAuth(state)
   if (!member) return
-  const [unlisted, admins, found, installed] = await Promise.all([
+  const [unlisted, admins, found, installed, withPassword] = await Promise.all([
     unlistedUsers(member),
     adminUsers(member),
     readUsersAndRoles(member),
     installedNames(state),
+    wantsAuth(state) ? adminUsers(member).then(admins => withUnknownPassword(member, admins)) : [],
   ])
   const excess = Object.entries(state.access ?? {}).flatMap(([name, access]) => {
     const rights = admins.includes(name) ? [] : excessRights(name, access, found)
@@ -179,7 +206,7 @@ const readUsers = async (state: ClusterState) => {
   const named = await refusalForUserName(installed, [...found.users.keys()])
   const hostIsUser =
     named && problem('host-is-user', `${named.message}: ${named.details.because}`, named.details.next)
-  return { unlisted, excess, hostIsUser }
+  return { unlisted, problems: [...excess, adminPassword(withPassword)], hostIsUser }
 }
 
 /** A run was killed, or left out a member, before the connections were closed. */
@@ -223,25 +250,32 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     unread.push(new Problem(error.exit, error.message, { ...error.details, kind: 'credentials-unknown' }))
     return undefined
   }
-  const [certificates = [], { unlisted: users = [], excess = [], hostIsUser } = {}, watches, restored] =
-    await Promise.all([
-      unownedCertificates(state).catch(unknown),
-      readUsers(state).catch(unknown),
-      openWatches(cluster),
-      restoredAccess(cluster),
-    ])
+  const [
+    certificates = [],
+    { unlisted: users = [], problems = [], hostIsUser } = {},
+    watches,
+    restored,
+    open,
+  ] = await Promise.all([
+    unownedCertificates(state).catch(unknown),
+    readUsers(state).catch(unknown),
+    openWatches(cluster),
+    restoredAccess(cluster),
+    openToCompany(state),
+  ])
   const accepted = certificates.filter(one => one.isAccepted && isRevocable(one))
   const wasClient = (user: string) =>
     certificates.some(({ kind, name }) => kind === 'client' && name === user)
   return [
     restored,
+    open,
     hostIsUser,
     certificates.length > 0 && ignoredCrl(state),
     ...formerHosts(accepted),
     ...removedClients(accepted, users.filter(wasClient)),
     unknownUsers(users.filter(user => !wasClient(user) && fitsCommandLine(user))),
     undeletableUsers(users),
-    ...excess,
+    ...problems,
     watches,
     ...notRevocable(certificates),
     ...unread,

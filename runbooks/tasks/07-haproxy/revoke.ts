@@ -1,5 +1,5 @@
 import { warning } from '../../../lib/errors/problem.ts'
-import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { except, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { hostsOf } from '../../../lib/steps/spec.ts'
 import { command } from '../../../lib/util/quote.ts'
@@ -9,6 +9,7 @@ import { isRevocable, unownedCertificates } from '../../etcd/health/unowned-cert
 import { notRevocable, ownersOf } from '../../etcd/health/unowned-credentials.ts'
 import { asRetired, retire } from '../../etcd/pki/local-record.ts'
 import { recordCertificateSerials } from '../../etcd/pki/serial-record.ts'
+import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
 import { revoke } from '../../etcd/service/revoke.ts'
 
 /** The certificates of load balancers that were removed from the inventory, or whose machine was replaced. */
@@ -28,9 +29,18 @@ const stillRunning = (owners: string) =>
     ],
   })
 
+/** A load balancer that only got a new machine is still in the inventory, so --yes is enough. */
+async function confirmRevocation(run: Run, due: { name: string }[]): Promise<boolean> {
+  const question = `The old ${ownersOf(due)} can no longer serve clients, and all clients reconnect once. Revoke the certificates?`
+  const removed = except(due, run.cluster.loadBalancers)
+  if (removed.length) return confirmRemoval(run, { owners: ownersOf(removed), question, runbook: 'all' })
+  await run.agree(question)
+  return true
+}
+
 /** Without authentication, the certificate for health checks has full access. Other runbooks leave this step out: their --yes does not cover it. */
 export async function revokeRemovedLoadBalancers(run: Run) {
-  const { cluster, members, agree, changeLocally, report } = run
+  const { cluster, members, changeLocally, report } = run
   const all = await formerLoadBalancers(run)
   await report(notRevocable(all))
   const former = all.filter(isRevocable)
@@ -39,9 +49,7 @@ export async function revokeRemovedLoadBalancers(run: Run) {
   const due = former.filter(({ isRetired }) => !isRetired)
   const owners = ownersOf(due)
   if (due.length) {
-    await agree(
-      `The old ${owners} can no longer serve clients, and all clients reconnect once. Revoke the certificates?`,
-    )
+    if (!(await confirmRevocation(run, due))) return
     await changeLocally(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due))
     // A drill restores onto one spare machine (docs/restic.md). The old load balancers are then those of production.
     const isAlone = hostsOf(cluster).length === 1

@@ -1,12 +1,15 @@
-import { randomBytes } from 'node:crypto'
 import { warning } from '../../../lib/errors/problem.ts'
 import { noFile } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
-import { Secret } from '../../../lib/util/secret.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
-import { mayHavePassword } from '../../etcd/clients/passwords.ts'
+import {
+  discardedPasswordRole,
+  mayHavePassword,
+  newPassword,
+  withUnknownPassword,
+} from '../../etcd/clients/passwords.ts'
 import {
   adminUsers,
   describeUsers,
@@ -17,28 +20,35 @@ import {
 import { etcdctlOn } from '../../etcd/install/etcdctl-wrapper.ts'
 import { restoredAccessMarker } from '../../etcd/inventory/paths.ts'
 
-// The passwords that a restore has brought back, and that no client folder can replace.
+// The passwords that a restore, an adoption or a move has brought, and that no client folder can replace.
 
-/** The admins and the clients that log in with a certificate, if they also have a password. */
-export async function usersWithOldPassword(member: Host): Promise<string[]> {
+/**
+ * The admins and the clients that log in with a certificate, if they also have a password.
+ * A snapshot can have a password that was set by hand after the runbooks discarded one.
+ */
+export async function usersWithOldPassword(member: Host, isRestored: boolean): Promise<string[]> {
   const { cluster } = member
   const [admins, { users }] = await Promise.all([adminUsers(member), readUsersAndRoles(member)])
   const clients = clientFolders(cluster).flatMap(({ user, access }) => (usesGateway(access) ? [] : user))
   const names = [...new Set([...admins, ...clients])].filter(
     name => users.has(name) && !cluster.unmanagedUsers.includes(name),
   )
+  if (!isRestored) return withUnknownPassword(member, names)
   const found = await Promise.all(names.map(name => mayHavePassword(member, name)))
   return names.filter((_, at) => found[at])
 }
 
 /** etcd cannot remove a password, and does not delete root. So these users get random passwords, which are not stored. */
 export async function discardPasswords({ change }: Run, member: Host, users: string[]) {
-  const random = () => upload(new Secret(randomBytes(24).toString('hex')))
+  if (!users.length) return
+  const { roles } = await readUsersAndRoles(member)
+  const discard = (name: string) => sh`
+    etcdctl user passwd --interactive=false -- ${name} <"$SESSION"/${upload(newPassword())}
+    ${roles.has(discardedPasswordRole(name)) ? [] : sh`etcdctl role add ${discardedPasswordRole(name)}`}`
   await change(
-    'Replace the restored passwords with random passwords',
-    users.length ? [member] : [],
-    () =>
-      member.change`${users.map(name => sh`etcdctl user passwd --interactive=false -- ${name} <"$SESSION"/${random()}`)}`,
+    'Replace the old passwords with random passwords',
+    [member],
+    () => member.change`${users.map(discard)}`,
   )
 }
 

@@ -18,13 +18,16 @@ import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
 
 // The steps that change users and roles. Their commands are in user-resources.ts.
 
+/** A dry run has not revoked the removed clients, but shows the deletion of their users. */
+const planned = ({ options }: Run, removed: string[]) => (options.dryRun ? removed : [])
+
 /** These users go before the revocation list changes. So the clients reconnect only once. */
 export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[]) {
   const [member] = serving(await inspect(run.cluster))
   if (!member) return
   const unlisted = run.options.own.has('revoke-unlisted') ? await usersWithoutOwner(member) : []
   if (!unlisted.length && !(await isAuthEnabled(member))) return
-  const users = await deletedUsers(member, unlisted.filter(fitsCommandLine))
+  const users = await deletedUsers(member, [...planned(run, agreed), ...unlisted.filter(fitsCommandLine)])
   // A failed read must not delay the revocation. The update of the other users repeats the read.
   const losses = await lossesOf(member, users).catch(() => [])
   await confirmLosses(run, member, losses, agreed)
@@ -33,14 +36,15 @@ export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[])
 
 /** After a restore, the passwords in the folders are newer than those in etcd: an old pki/ was refused. */
 export async function updateUsers(
-  run: Run<'clients-updated'>,
+  run: Run<'clients-updated' | 'revoke-unlisted'>,
   member: Host,
   { isRestored, agreed }: { isRestored: boolean; agreed: string[] },
 ) {
   const { cluster, options, check, ensure, report } = run
   // While authentication is off, users and roles give no access.
   const hasAuth = (await isAuthEnabled(member)) !== false
-  const withOldPassword = isRestored && hasAuth ? await usersWithOldPassword(member) : []
+  const discards = hasAuth && (isRestored || options.own.has('revoke-unlisted'))
+  const withOldPassword = discards ? await usersWithOldPassword(member, isRestored) : []
   const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
   if (withPassword.length || withOldPassword.length || clientFolders(cluster).some(formerPassword))
     await check('Check that sudo logs no password', passwordWouldBeLogged(member))
@@ -52,14 +56,14 @@ export async function updateUsers(
     )
 
   const losses = [
-    ...(hasAuth ? await lossesOf(member, await allUsers(member)) : []),
+    ...(hasAuth ? await lossesOf(member, await allUsers(member, planned(run, agreed))) : []),
     ...withOldPassword.map(user => ({
       user,
-      what: 'any password from the snapshot. Its certificate keeps working',
+      what: `${isRestored ? 'any password from the snapshot' : 'its password'}. Its certificate keeps working`,
     })),
   ]
   await confirmLosses(run, member, losses, agreed)
-  await ensure('Update users and roles', [member], allUsers)
+  await ensure('Update users and roles', [member], host => allUsers(host, planned(run, agreed)))
   if (!options.dryRun) await report(replaced.map(folder => needsPassword(cluster, folder)))
   await discardPasswords(run, member, withOldPassword)
   if (losses.length) await endWatches(run)

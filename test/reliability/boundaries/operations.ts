@@ -45,7 +45,7 @@ export const access: Scenario = {
     const script = `${ETCDCTL} auth status | grep true; ${ETCDCTL} user get billing; ! ${ETCDCTL} user get shop`
     return {
       book: '13-client-access',
-      flags: ['--yes'],
+      flags: ['--yes', '--confirm-cluster', testbed.lab.name],
       clients: false,
       verify: () => shell(testbed, 'etcd1', script),
     }

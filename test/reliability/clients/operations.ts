@@ -91,9 +91,9 @@ export const OPERATIONS: Operation[] = [
   {
     id: 'revocation',
     title: '`13-client-access`: revoke another client',
-    run: ({ edit, apply }) => {
+    run: ({ testbed, edit, apply }) => {
       edit(/^ +billing: .*\n/m, '')
-      return apply('13-client-access')
+      return apply('13-client-access', '--confirm-cluster', testbed.lab.name)
     },
   },
   { id: 'maintenance', title: '`14-maintenance --compare`: defragment and hash', run: defragment },

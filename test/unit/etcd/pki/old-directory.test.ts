@@ -218,8 +218,10 @@ test('a removed load balancer is revoked from a copy that knows it, and an old c
   rmSync(join(unaware.pki.directory, 'serials'))
   await isRefused(w, unaware, /a certificate of the load balancer lb1/, haproxy)
 
+  await assert.rejects(w.run(haproxy, ['--yes'], without), { exit: 5, message: /^Not revoking lb1/ })
+  assert.deepEqual(revoked(), [])
   assert.equal(await w.run(haproxy, ['--dry-run'], without), await w.run(haproxy, [], without))
-  assert.match(w.asked.at(-1)!, /old lb1 can no longer serve clients/)
+  assert.match(w.askedByName.at(-1)!, /old lb1 can no longer serve clients/)
   assert.deepEqual(revoked(), [serial()])
   assert.equal(await w.run(haproxy, [], without), 0)
   await assert.rejects(w.run(pki), { exit: 5, message: /^lb1 left the cluster/ })
