@@ -15,8 +15,8 @@ type Removal = {
  * Returns false in a run that must not ask: with --yes alone, or if the name confirms a new cluster.
  * That run does all its other work, such as renewals, and is then refused.
  */
-export async function confirmRemoval(run: Run<string>, { owners, question, runbook }: Removal) {
-  const { options } = run
+export async function confirmRemoval(run: Run, { owners, question, runbook }: Removal) {
+  const { options } = run as Run<'new-cluster'>
   if (!options.own.has('new-cluster') && (!options.yes || options.confirmCluster || options.dryRun)) {
     await run.agreeByName(question)
     return true

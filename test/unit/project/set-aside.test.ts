@@ -28,7 +28,6 @@ test('no other script or advice has an mv of data', () => {
     'runbooks/etcd/pki/allowed-peer-names.ts', // a certificate
     'runbooks/etcd/pki/local-record.ts', // a certificate
     'runbooks/etcd/pki/old-directory.ts', // a file of the PKI
-    'runbooks/etcd/service/start-checks.ts', // a CRL
     'runbooks/tasks/08-backup/checks.ts', // backups
     'runbooks/tasks/10-upgrade/checks.ts', // a CRL
     'runbooks/tasks/11-members/plan.ts', // the manifest of a pod

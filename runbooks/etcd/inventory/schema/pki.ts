@@ -9,7 +9,7 @@ const ownCa = (use: string) => ({
     certificate: { about: 'The CA’s certificate, PEM.', type: localPath, required: true },
     key: { about: 'Its private key, PEM. It may have a passphrase.', type: localPath },
   }),
-  example: { certificate: `my-${use}-ca.crt`, key: `my-${use}-ca.key` },
+  example: { certificate: `my-${use}-ca.crt`, key: `secrets/my-${use}-ca.key` },
 })
 
 export const pki = section({
@@ -39,7 +39,7 @@ export const pki = section({
     about:
       'Local directory with certificates from another tool or CA. The runbooks then do not issue or renew certificates. It has ca.pem, <member>.pem, admin.pem and haproxy-check.pem, with keys in <name>-key.pem. See docs/certificates.md.',
     type: localPath,
-    example: 'certificates',
+    example: 'secrets/certificates',
   },
   clientCa: ownCa('client'),
   peerCa: ownCa('peer'),
@@ -47,7 +47,7 @@ export const pki = section({
     about:
       'File of mode 600 with the passphrases of private keys, one on each line. Default: a prompt, or --pki-passphrase-fd. A change has no effect on a running cluster.',
     type: localPath,
-    example: 'passphrases',
+    example: 'secrets/passphrases',
   },
   trustStore: {
     about: 'Whether the client CA is in the system trust store of the hosts, for tools such as curl.',
