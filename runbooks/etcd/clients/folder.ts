@@ -26,6 +26,7 @@ import { clientPair, type Pair } from '../pki/provided.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { type ClientFolder, clientFolders, previousFolders, usesGateway } from './access.ts'
 import { configurationFiles } from './configuration.ts'
+import { wrongNamespace } from './namespace.ts'
 import { newPassword, passwordOf } from './passwords.ts'
 
 /** A client's certificate and key in `pki.from`. Undefined if the runbooks issue client certificates. */
@@ -107,10 +108,22 @@ const outdatedFile = ({ path }: ClientFolder, texts: Record<string, string>): st
 export const hasOutdatedFile = (cluster: ClusterSpec, folder: ClientFolder): boolean =>
   attempt(() => outdatedFile(folder, textsOf(cluster, folder))) !== undefined
 
+/** Refuses before the first of these folders is written. */
+export const checkNamespaces = (run: Run, folders: ClientFolder[]): Promise<void> =>
+  run.check(
+    'Check the namespaces of the client folders',
+    folders
+      .filter(({ access }) => access.patroni ?? access.apisix)
+      .map(folder => wrongNamespace(run, folder)),
+  )
+
 /** A step that creates, renews or repairs a client's folder. There is no step if the folder is up to date. */
-export const ensureClientFolder = async ({ cluster, losses, changeLocally }: Run, folder: ClientFolder) => {
+export const ensureClientFolder = async (run: Run, folder: ClientFolder) => {
+  const { cluster, losses, changeLocally } = run
   const change = folderChange(cluster, folder)
   if (!change) return
+  const problem = await wrongNamespace(run, folder)
+  if (problem) throw problem
   const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
   await losses.confirm([
     { host: { name: folder.user }, changes: [{ resource: what, losses: change.losses }] },

@@ -1,10 +1,11 @@
-import { posix, relative } from 'node:path'
+import { relative } from 'node:path'
 import { type Advice, paste, runbookCommand } from '../../../lib/errors/advice.ts'
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { listedFew } from '../../../lib/util/text.ts'
 import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
+import { accessLine, leadsTo } from '../../etcd/clients/namespace.ts'
 import { canDemote, FIND_UNIT, pauseAdvice } from '../../etcd/clients/patroni.ts'
 import { findPatroni, findPrefixes, listedNamespaces, type Patroni } from '../../etcd/clients/search.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
@@ -32,12 +33,7 @@ export const describeClients = (clients: DetectedClient[]): string =>
 
 const folderFor = (cluster: ClusterSpec, program: DetectedClient['program'], prefix: string) => {
   const fits = ({ access }: ClientFolder) =>
-    ({
-      // A namespace that includes the scope would move Patroni to other keys.
-      patroni: access.patroni && prefix.startsWith(access.patroni) && prefix !== access.patroni,
-      apisix: access.apisix === prefix,
-      kubernetes: access.kubernetes,
-    })[program]
+    program === 'kubernetes' ? access.kubernetes : leadsTo(access, program, prefix)
   const paths = clientFolders(cluster)
     .filter(fits)
     .map(({ path }) => relative(cluster.inventory.directory, path))
@@ -65,12 +61,9 @@ export const detectClients = async (
 
 /** The lines under `access` that these clients need. */
 const accessLines = (clients: DetectedClient[]): Advice => {
-  const lines = clients.map(({ program, prefix }) => {
-    if (program === 'kubernetes') return 'kubernetes: { kubernetes: true }'
-    const value = program === 'patroni' ? posix.join(prefix, '../') : prefix
-    const name = [...new Set([program, ...(value.toLowerCase().match(/[a-z\d]+/g) ?? [])])].join('-')
-    return `${name}: { ${program}: ${value} }`
-  })
+  const lines = clients.map(({ program, prefix }) =>
+    program === 'kubernetes' ? 'kubernetes: { kubernetes: true }' : accessLine(program, prefix),
+  )
   return [...new Set(lines)].map(paste)
 }
 

@@ -17,6 +17,7 @@ import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { loaded } from '../inventory/helper.ts'
 import { cluster } from '../pki/fixtures.ts'
 import { providedCertificates } from '../pki/openssl.ts'
+import { runningCluster } from '../pki/running-cluster.ts'
 import { CLIENTS } from './programs.ts'
 
 const prompts = { secret: () => Promise.reject(new Error('asked')), canType: () => false }
@@ -26,8 +27,12 @@ const folderOf = (cluster: ClusterSpec, name = 'production') =>
   clientFolders({ ...cluster, access: CLIENTS }).find(({ user }) => user === name)!
 
 /** Updates a folder, and checks that a rerun changes nothing. Returns the reasons for the changes. */
-const update = async (cluster: ClusterSpec, folder = folderOf(cluster)): Promise<string[]> => {
-  const w = simulate({ ...cluster, etcd, haproxy, backup, authentication: true })
+const update = async (
+  cluster: ClusterSpec,
+  folder = folderOf(cluster),
+  w = simulate({ ...cluster, etcd, haproxy, backup, authentication: true }),
+): Promise<string[]> => {
+  w.events.length = 0
   await w.run(run => ensureClientFolder(run, folder))
   assert.equal(await w.run(run => ensureClientFolder(run, folder)), 0)
   return w.events.flatMap(event => (event.event === 'step-end' ? event.changes.map(({ how }) => how) : []))
@@ -152,13 +157,13 @@ test(
 )
 
 test('The password survives a renewal and a kill, and its files are made private again', async () => {
-  const demo = await issued()
+  const { w, demo } = await runningCluster()
   const folder = folderOf(demo, 'pg-main')
   const password = () => readFileSync(join(folder.path, 'password'), 'utf8')
-  await update(demo, folder)
+  await update(demo, folder, w)
   const first = password()
   rmSync(join(folder.path, 'password'))
-  assert.deepEqual(await update(demo, folder), ['it gets a new password'])
+  assert.deepEqual(await update(demo, folder, w), ['it gets a new password'])
   const second = password()
   assert.notEqual(second, first)
   for (const damage of [
@@ -167,11 +172,11 @@ test('The password survives a renewal and a kill, and its files are made private
     () => renameSync(folder.path, `${folder.path}.before-29990101T000000000Z`),
   ]) {
     damage()
-    assert.equal((await update(demo, folder)).length, 1)
+    assert.equal((await update(demo, folder, w)).length, 1)
     assert.equal(password(), second)
   }
   writeFileSync(join(folder.path, 'password'), 'two words')
-  await assert.rejects(update(demo, folder), { message: /has a space/ })
+  await assert.rejects(update(demo, folder, w), { message: /has a space/ })
 })
 
 test(
