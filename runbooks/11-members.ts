@@ -46,6 +46,7 @@ import { removeEntry } from './etcd/service/remove-entry.ts'
 import { stopMember } from './etcd/service/replace-data.ts'
 import { etcdService, transferLeadership } from './etcd/service/restart.ts'
 import { confirmSetAside } from './etcd/service/set-aside.ts'
+import { harmOfStop } from './etcd/service/stop-harm.ts'
 import {
   hostsBeforeJoins,
   planRevocation,
@@ -83,6 +84,7 @@ import {
 import {
   cannotReplace,
   checkReplacement,
+  harmOfReplacement,
   REPLACE_EXCEPTIONS,
   replacedHosts,
 } from './tasks/11-members/replace-checks.ts'
@@ -255,7 +257,11 @@ async function replaceMembers(run: Run, hosts: Host[]) {
       stage: 'stopping',
       timestamp: timestampFor(options),
     }
-    await resetMachine(run, host, marker, hasMajority)
+    await resetMachine(run, host, marker, async () => {
+      await hasMajority()
+      // A later refusal would leave the first member stopped.
+      if (host === hosts[0]) await recheck(cluster, () => harmOfReplacement(run, hosts))
+    })
     await emptyDataDirectory(run, host, marker, async () => {
       await hasMajority()
       await drain(cluster, host)
@@ -325,14 +331,19 @@ async function removeMembers(
   for (const entry of entries) await removeMember(run, entry, leaving)
 }
 
-async function removeMember({ cluster, check, change }: Run, entry: ListedMember, leaving: Host[]) {
+async function removeMember(run: Run, entry: ListedMember, leaving: Host[]) {
+  const { cluster, check, change } = run
   const host = reachable(leaving).find(({ name }) => name === entry.name)
   const before = await inspect(cluster)
   await check('Check that the remaining members have quorum', cannotRemove(before))
 
   await change(`Remove ${nameOrId(entry)} from the cluster`, serving(before).slice(0, 1), async peer => {
     const state = await inspect(cluster)
-    await recheck(cluster, () => cannotRemove(state))
+    await recheck(cluster, async () => [
+      cannotRemove(state),
+      (await votes(state, entry)) &&
+        harmOfStop(run, host ? [host] : [], { purpose: 'removal', unlisted: [entry] }),
+    ])
     if (host && (await isEnabled(host, 'etcd.service')))
       await host.change`
         systemctl disable etcd.service

@@ -1,5 +1,5 @@
 import { type Advice, paste } from '../lib/errors/advice.ts'
-import { notice, refused, runbookCommand, stopIf } from '../lib/errors/problem.ts'
+import { notice, refused, runbookCommand } from '../lib/errors/problem.ts'
 import { file, MANAGED, noFile } from '../lib/resources/files.ts'
 import { type Cluster, type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
 import { partOf, type Run } from '../lib/steps/run.ts'
@@ -16,7 +16,6 @@ import { addMembers, confirmJoins } from './11-members.ts'
 import { hasBackup } from './etcd/backup/manifest.ts'
 import { takeBackup } from './etcd/backup/save.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
-import { wouldStopUnits } from './etcd/cluster/dependent-units.ts'
 import { markAsLeft, revokedHosts } from './etcd/cluster/former-members.ts'
 import { markerOf, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
@@ -28,6 +27,7 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { removeEntry } from './etcd/service/remove-entry.ts'
 import { disableMember, stopMember } from './etcd/service/replace-data.ts'
 import { confirmSetAside, setAside } from './etcd/service/set-aside.ts'
+import { harmOfStop } from './etcd/service/stop-harm.ts'
 import {
   cannotMove,
   closedClientPort,
@@ -48,7 +48,7 @@ export default runbook(
       'clients-updated': 'with --back: confirm that every client has the address of an old member',
     },
     requires: { 'clients-updated': ['back'] },
-    extraCommonOptions: ['confirm-cluster', 'pki-passphrase-fd'],
+    extraCommonOptions: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     needsEveryHost: true,
     examples: [
       'zx runbooks/16-move.ts --from https://10.0.0.1:2379         # join',
@@ -138,7 +138,7 @@ async function moveBack(run: Run<'clients-updated'>) {
           ],
         }),
     )
-    await stopIf(wouldStopUnits(leaving.filter(({ status }) => status)))
+    await run.checkRealRun('Check that clients tolerate a removal', harmOfLeaving(run, leaving))
     const question = `${names(leaving)} will leave the cluster. The data is renamed, not deleted.`
     await confirmSetAside(run, leaving, { question })
   }
@@ -148,13 +148,26 @@ async function moveBack(run: Run<'clients-updated'>) {
   if (lost.length) run.suggest(`to disable etcd on ${names(lost)}, run the same command again when ssh works`)
 }
 
+/** Without --clients-updated, no client is connected to these members, so Patroni is safe. */
+function harmOfLeaving(run: Run<'clients-updated'>, hosts: Host[]) {
+  const { allowDowntime, own } = run.options
+  return harmOfStop(run, hosts, {
+    purpose: 'removal',
+    allowDowntime: allowDowntime || !own.has('clients-updated'),
+  })
+}
+
 /** The member stops only after its removal: a single old member has no quorum without it. */
-async function leave(run: Run, host: Host) {
+async function leave(run: Run<'clients-updated'>, host: Host) {
   const { cluster, members, options, change } = run
   const timestamp = markerOf(await inspectMember(host))?.timestamp ?? timestampFor(options)
   const aside = await setAside(run, [host], { timestamp, areLeaving: true })
   const remove = async (peer: Host) => {
-    await recheck(cluster, async () => unusableOldCluster(await inspect(cluster)))
+    await recheck(cluster, async () => [
+      unusableOldCluster(await inspect(cluster)),
+      // A member that an interrupted run has disabled must finish leaving.
+      !(await inspectMember(host)).operationMarker && harmOfLeaving(run, [host]),
+    ])
     const member = await inspectMember(host)
     const [entry, successor] = [listEntry(member), unlistedMembers(member.cluster)[0]!]
     const isLeader = member.status?.isLeader

@@ -16,6 +16,8 @@ import type { Run } from '../lib/steps/run.ts'
 import { sh, withCleanup } from '../lib/steps/script.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { count, names } from '../lib/util/text.ts'
+import { awaitLocalClients, recordLocalClients, unverifiedClients } from './etcd/clients/local-clients.ts'
+import { dependentsOn } from './etcd/cluster/dependent-units.ts'
 import { inspectMember } from './etcd/cluster/state.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { rebootMarker } from './etcd/inventory/paths.ts'
@@ -23,8 +25,9 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains, undrain } from './etcd/network/drain.ts'
 import { pendingClientEndpoint } from './etcd/network/old-endpoints.ts'
 import { holdsVirtualIp, virtualIpNotOnOneHost } from './etcd/network/virtual-ip.ts'
-import { etcdService, untilHealthy } from './etcd/service/restart.ts'
+import { etcdService, untilHealthy, whileOthersServe } from './etcd/service/restart.ts'
 import { notConnected } from './etcd/service/restart-checks.ts'
+import { harmOfStop, recheckHarm } from './etcd/service/stop-harm.ts'
 import {
   cannotReboot,
   clientOutage,
@@ -87,12 +90,15 @@ export default runbook(
     const machines = await machinesInOrder(run.hosts)
 
     // An interrupted run may not have verified its last machine.
-    const rebooted = await hostsWhere(machines, wasRebooted)
+    const [rebooted, withClients] = await Promise.all([
+      hostsWhere(machines, wasRebooted),
+      hostsWhere(machines, async machine => (await unverifiedClients(machine)).length),
+    ])
     if (rebooted.length) await report(notice(`An interrupted run has already rebooted ${names(rebooted)}`))
     await endDrains({ ...run, loadBalancers: cluster.loadBalancers })
     await change(
       'Wait until the rebooted machines are healthy',
-      rebooted,
+      [...new Set([...rebooted, ...withClients])],
       machine => returnToService(run, machine),
       { notes: [] },
     )
@@ -145,7 +151,6 @@ async function findUpgrades({ options, change, report }: Run, machines: Host[]) 
 
 async function checkAndAsk(run: Run<'upgrade'>, machines: Host[], outdated: Host[]) {
   const { options, check, report, agree } = run
-  const etcd = etcdService(run)
   const members = machines.filter(({ role }) => role === 'member')
 
   await check(
@@ -157,10 +162,10 @@ async function checkAndAsk(run: Run<'upgrade'>, machines: Host[], outdated: Host
       machines.filter(machine => !outdated.includes(machine)).map(unfinishedPackageUpgrade),
     ),
   )
-  if (members.length) await etcd.diagnose?.()
+  if (members.length) await etcdService(run).diagnose?.()
 
   const outages = await allProblems(machines.map(clientOutage))
-  await run.checkRealRun('Check the effect on clients', etcd.harm?.(members), outages)
+  await run.checkRealRun('Check the effect on clients', harmOfStop(run, machines.flatMap(hostsOn)), outages)
   await report(notice(`order: ${names(machines)}; one at a time, each verified before the next`))
   const effect = outages.length
     ? 'Clients of a load balancer get no answer while it reboots.'
@@ -218,17 +223,22 @@ async function whileOutOfService(run: Run<'upgrade'>, machine: Host, work: () =>
   const { member, loadBalancer } = rolesOf(machine)
 
   // The question or the previous machine can take minutes.
+  await recheckHarm(run, hostsOn(machine))
   await stopIf(waitFor(run.cluster, () => cannotReboot(run, machine)))
+  const units = loadBalancer ? (await dependentsOn(loadBalancer)).filter(unit => unit.isRunning) : []
+  const dependents = units.map(({ name }) => name)
+  await recordLocalClients(machine, dependents)
   await machine.change`${await markTurn(machine)}`
   const turn: DrainedWork = async endDrain => {
-    if (loadBalancer) await moveVirtualIp(loadBalancer)
+    if (loadBalancer) await moveVirtualIp(loadBalancer, dependents)
     await work()
     await returnToService(run, machine, endDrain)
   }
-  await (member ? etcdService(run).whileDrained!(member, turn) : turn())
+  await (member ? whileOthersServe(run, member, turn, () => cannotReboot(run, machine)) : turn())
 }
 
-async function moveVirtualIp(host: Host) {
+/** systemd stops the `dependents` together with HAProxy, but does not start them again. */
+async function moveVirtualIp(host: Host, dependents: string[]) {
   const [standby] = await standbysOf(host)
   if (!standby || !host.cluster.virtualAddress || !(await holdsVirtualIp(host))) return
   // HAProxy stops first: without the address, it could not close idle connections, and their watches would hang.
@@ -236,7 +246,10 @@ async function moveVirtualIp(host: Host) {
   const release = sh`
     systemctl stop haproxy.service
     systemctl restart keepalived.service`
-  await host.change`${withCleanup(release, sh`systemctl start haproxy.service`)}`
+  const start = sh`
+    systemctl start haproxy.service
+    ${dependents.length ? sh`systemctl start --no-block ${dependents}` : []}`
+  await host.change`${withCleanup(release, start)}`
 
   const notMoved = async () =>
     (await holdsVirtualIp(host)) &&
@@ -247,7 +260,7 @@ async function moveVirtualIp(host: Host) {
   await stopIf(waitFor(host.cluster, () => [virtualIpNotOnOneHost(host.cluster), notMoved()]))
 }
 
-/** Waits until all services of the machine are healthy, and ends the drain of this run or of a killed run. */
+/** Waits until all services and clients of the machine work, and ends the drain of this run or of a killed run. */
 async function returnToService(run: Run, machine: Host, endDrain?: () => Promise<unknown>) {
   const { cluster } = machine
   const { member, loadBalancer } = rolesOf(machine)
@@ -276,4 +289,5 @@ async function returnToService(run: Run, machine: Host, endDrain?: () => Promise
     await loadBalancer.change`until_vrrp_settles ${cluster.virtualAddress.address}`
     await stopIf(waitFor(cluster, () => virtualIpNotOnOneHost(cluster)))
   }
+  await awaitLocalClients(machine)
 }

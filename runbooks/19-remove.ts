@@ -41,6 +41,7 @@ import { saveRevocations } from './etcd/pki/revocation.ts'
 import { firewallService, noFirewall } from './etcd/service/firewall.ts'
 import { dataPaths, stopMember } from './etcd/service/replace-data.ts'
 import { confirmSetAside, setAside } from './etcd/service/set-aside.ts'
+import { harmOfStop } from './etcd/service/stop-harm.ts'
 import { notGone, notThisMember } from './tasks/19-remove/checks.ts'
 import { noManagedFiles, ownDirectories, pathsIn } from './tasks/19-remove/files.ts'
 import { noManagedPackages, stoppedServices } from './tasks/19-remove/services.ts'
@@ -217,6 +218,7 @@ async function confirm(run: RemoveRun, machines: Host[]) {
   )
   const question = `All clients lose the cluster ${cluster.name}. This removes it from ${names(machines)}.
 The data directories are renamed, and the backups stay.`
+  await run.report(harmOfStop(run, run.loadBalancers, { purpose: 'repair' }))
   await confirmSetAside(run, run.members, { question, kept: KEPT })
 }
 

@@ -6,6 +6,7 @@ bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
 load cluster/cluster.bash
+load cluster/offer.bash
 load clients/patroni.bash
 load clients/writer.bash
 
@@ -31,19 +32,6 @@ boots() { for host in $HOSTS; do echo "$host $(on "$host" cat /proc/sys/kernel/r
 
 # rebooted: prints the machines whose boot ID differs from $BEFORE
 rebooted() { boots | grep -vxF "$BEFORE" | cut -d ' ' -f 1 | xargs; }
-
-# offer HOST PACKAGE VERSION [POSTINST]: adds a package with a configuration file to a repository on the host
-offer() {
-  on "$1" sh -ec 'mkdir -p /srv/apt/$1/DEBIAN /srv/apt/$1/etc && cd /srv/apt
-    printf "Package: $1\nVersion: $2\nArchitecture: all\nMaintainer: lab\nDescription: test\n" >$1/DEBIAN/control
-    echo "$2" >$1/etc/$1.conf
-    echo /etc/$1.conf >$1/DEBIAN/conffiles
-    printf "#!/bin/sh\n${3-}\n" | install /dev/stdin $1/DEBIAN/postinst
-    dpkg-deb -b $1 $1-$2.deb
-    cat $1/DEBIAN/control >>Packages
-    printf "Filename: ./$1-$2.deb\nSize: $(wc -c <$1-$2.deb)\nSHA256: $(sha256sum <$1-$2.deb | head -c 64)\n\n" >>Packages
-    echo "deb [trusted=yes] file:/srv/apt ./" >/etc/apt/sources.list.d/test.list' sh "${@:2}"
-}
 
 @test "G7: no machine reboots in a dry run, without need, or if quorum would be lost" {
   run -10 runbook 18-reboot --dry-run

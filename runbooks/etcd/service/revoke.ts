@@ -50,7 +50,7 @@ export async function revoke(run: Run, title: string, serials: string[]) {
     'Restart the members that cannot close connections',
     await hostsWhere(members, restartIfStillConnected),
     () => [restartIfStillConnected],
-    etcdService(run),
+    etcdService(run, { revokes: true }),
   )
 }
 

@@ -7,6 +7,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed } from '../../../lib/util/text.ts'
+import { dependentUnits } from '../../etcd/cluster/dependent-units.ts'
 import { needrestartOverride } from '../../etcd/config/needrestart.ts'
 import { template } from '../../etcd/config/template.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
@@ -70,7 +71,7 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
 }
 
 /** An unmanaged keepalived stays. keepalived.conf is removed last, so a killed run resumes. */
-export async function removeKeepalived({ agree, change, losses }: Run, hosts: Host[]) {
+export async function removeKeepalived({ agree, change, losses, report }: Run, hosts: Host[]) {
   const managed = await hostsWhere(hosts, configuredVirtualIp)
   if (!managed.length) return
   const addresses = await onAll(managed, async host => [
@@ -78,6 +79,7 @@ export async function removeKeepalived({ agree, change, losses }: Run, hosts: Ho
     ...otherVirtualIps(await host.text(paths.keepalivedConfig)),
   ])
   const virtualIps = listed([...new Set(addresses.flat())].filter(address => !losses.has(address)))
+  await report(dependentUnits(managed, [paths.keepalivedUnit]))
   if (virtualIps)
     await agree(
       `Clients at ${virtualIps} will get no answer. The inventory has no virtualAddress. Remove the virtual IP?`,

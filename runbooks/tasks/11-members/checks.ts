@@ -1,13 +1,13 @@
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { strandedClients } from '../../etcd/clients/endpoints.ts'
-import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { tooLittleSpace, WAL_FILES } from '../../etcd/cluster/disk-space.ts'
 import { unlistedVoters } from '../../etcd/cluster/liveness.ts'
 import { inventoryQuota, largestDatabase, overQuota } from '../../etcd/cluster/quota.ts'
 import { inspect, type Member, serving } from '../../etcd/cluster/state.ts'
 import { freeSpace, isFull } from '../../etcd/cluster/writes.ts'
 import { MIN_FREE } from '../../etcd/health/preflight/disks.ts'
+import { harmOfStop } from '../../etcd/service/stop-harm.ts'
 import { joiningMembers, joinProgress, replayedBytes } from './joining.ts'
 import { unseenClients } from './leaving.ts'
 
@@ -40,11 +40,9 @@ export async function checkCapacity({ cluster, members, check }: Run, replaced?:
   )
 }
 
-/** No client loses its last endpoint with the `leaving` hosts, and PostgreSQL is not demoted. */
-export async function checkClients(
-  { cluster, options, check, checkRealRun }: Run<'clients-updated'>,
-  leaving: Host[],
-) {
+/** No client loses its last endpoint with the `leaving` hosts, and their stop harms no client. */
+export async function checkClients(run: Run<'clients-updated'>, leaving: Host[]) {
+  const { cluster, options, check, checkRealRun } = run
   const isUpdated = options.own.has('clients-updated')
   const state = await inspect(cluster)
   await check(
@@ -52,6 +50,11 @@ export async function checkClients(
     strandedClients(cluster, leaving, isUpdated),
     !isUpdated && leaving.map(host => unseenClients(state, host)),
   )
-  if ((await unlistedVoters(state)).length)
-    await checkRealRun('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
+  // Also after a move: the old etcd exits at its removal.
+  const unlisted = await unlistedVoters(state)
+  if (unlisted.length)
+    await checkRealRun(
+      'Check that clients tolerate a removal',
+      harmOfStop(run, leaving, { purpose: 'removal', unlisted }),
+    )
 }

@@ -1,18 +1,9 @@
-import {
-  notice,
-  type Problem,
-  refused,
-  runbookCommand,
-  stopIf,
-  warning,
-} from '../../../lib/errors/problem.ts'
+import { notice, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { except, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { wouldStopUnits } from '../../etcd/cluster/dependent-units.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
-import { unlistedVoters } from '../../etcd/cluster/liveness.ts'
 import { hostAt, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
 import { type ClusterState, inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
@@ -40,7 +31,6 @@ export const leavingHosts = async (state: ClusterState): Promise<HostSpec[]> => 
  * Asks for the cluster's name, and then logs in to the hosts outside the inventory. Only the members know their addresses.
  * `leaving` leaves out a host that cannot prove that it belongs to this cluster. After 16-move, the old hosts cannot, and are
  * never changed. They are still in `withClients`, because kubeadm's API server knows only the etcd on its own machine.
- * @throws Problem exit 5 if another unit would stop with a member that still votes
  */
 export async function connectToLeaving(run: Run, wanted: HostSpec[], isMove: boolean) {
   const { cluster, options, agreeByName, report } = run
@@ -66,12 +56,7 @@ export async function connectToLeaving(run: Run, wanted: HostSpec[], isMove: boo
   }
 
   const hosts = await Promise.all(wanted.map(run.connect))
-  const voters = await unlistedVoters(await inspect(cluster))
-  const [strangers] = await Promise.all([
-    hostsWhere(reachable(hosts), async host => !(await isFormerMember(host))),
-    // Also after a move: the old etcd exits at its removal.
-    stopIf(wouldStopUnits(hosts.filter(host => voters.some(({ name }) => name === host.name)))),
-  ])
+  const strangers = await hostsWhere(reachable(hosts), async host => !(await isFormerMember(host)))
   const leaving = hosts.filter(host => !strangers.includes(host))
   if (isMove) return { leaving: reachable(leaving), withClients: hosts }
   await report(

@@ -11,9 +11,7 @@ import {
 import { except, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, names } from '../../../lib/util/text.ts'
-import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
-import { wouldStopUnits } from '../../etcd/cluster/dependent-units.ts'
 import { isRevoked } from '../../etcd/cluster/former-members.ts'
 import { differentHistories, notCompared } from '../../etcd/cluster/histories.ts'
 import { isOutsider } from '../../etcd/cluster/identity.ts'
@@ -32,6 +30,7 @@ import { hasCorruptAlarm } from '../../etcd/cluster/writes.ts'
 import { refusedEtcdctl } from '../../etcd/health/etcdctl-faults.ts'
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 import { GUARDS } from '../../etcd/launcher/guards.ts'
+import { harmOfStop } from '../../etcd/service/stop-harm.ts'
 import { checkCapacity } from './checks.ts'
 import { servingPeers } from './joining.ts'
 import { nameOrId } from './leaving.ts'
@@ -74,7 +73,7 @@ export function replacedHosts<One extends { name: string }>(members: One[], { ow
 
 /** All checks before the question. @throws Problem exit 5 */
 export async function checkReplacement(run: Run, hosts: Host[]) {
-  const { cluster, options, check } = run
+  const { cluster, check } = run
   const state = await inspect(cluster)
   const members = await inspectMembers(hosts)
   const others = reachable(except(state.members, hosts))
@@ -98,13 +97,14 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
     ),
   )
   await checkCapacity(run, await hostsWhere(members, async member => !(await canResumeJoin(member))))
-  const up = members.filter(({ status }) => status?.isLearner === false)
-  if (up.length)
-    await run.checkRealRun(
-      'Check that clients tolerate a removal',
-      wouldStopUnits(up),
-      demotionRisk(state, options.allowDowntime),
-    )
+  const harm = await harmOfReplacement(run, hosts)
+  if (harm.length) await run.checkRealRun('Check that clients tolerate a removal', harm)
+}
+
+/** A learner counts as a member that does not serve, so nothing refuses its replacement. */
+export async function harmOfReplacement(run: Run, hosts: Host[]) {
+  const voters = (await inspectMembers(hosts)).filter(({ status }) => status?.isLearner === false)
+  return harmOfStop(run, voters, { purpose: 'removal' })
 }
 
 /** The other members could not remove these members, add them again, and give them all keys. */

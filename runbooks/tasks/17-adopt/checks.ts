@@ -12,7 +12,6 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
-import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { type ClusterState, inspect, type Member } from '../../etcd/cluster/state.ts'
 import { clientPairPaths, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
@@ -26,6 +25,7 @@ import { checkVersion } from '../../etcd/inventory/releases.ts'
 import { day, inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { lostNames } from '../../etcd/pki/losses.ts'
 import { leaderLast } from '../../etcd/service/restart.ts'
+import { harmOfStop } from '../../etcd/service/stop-harm.ts'
 import { newNetwork } from './network.ts'
 import { nothingToAdopt } from './outside-unit.ts'
 import { isOn } from './settings.ts'
@@ -204,14 +204,14 @@ export const differsFromInventory = (state: ClusterState): Problems => {
 
 /** The question comes before 01-install, which can replace programs that the old unit starts. */
 export async function confirmAdoption(run: Run, resourcesOf: ResourcesOf) {
-  const { cluster, options, agree } = run
+  const { cluster, agree } = run
   const state = await inspect(cluster)
   const remaining = leaderLast(
     state.members.filter(member => !isAdopted(member) || member.hasUnverifiedChange),
   )
   if (!remaining.length) return
   await reportDiagnosis(run)
-  await run.checkRealRun('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
+  await run.checkRealRun('Check that clients tolerate a restart', harmOfStop(run, remaining))
   await showDrift(run, remaining, resourcesOf)
   await agree(`Each member restarts once. Adopt ${names(remaining)}, one at a time?`)
 }

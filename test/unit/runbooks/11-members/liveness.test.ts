@@ -73,7 +73,7 @@ test('--replace refuses a machine at a new address while the member is alive at 
   const ask = async (cluster: State) => {
     const found: Problem[] = []
     const check = async (_: string, problems: Problems) => void found.push(...(await allProblems(problems)))
-    await checkReplacement({ cluster, check, report: () => {} } as never, [cluster.members[2]!])
+    await checkReplacement({ cluster, options: {}, check, report: () => {} } as never, [cluster.members[2]!])
     return found.map(({ message }) => message).join()
   }
   const spec = { ...demo, members: demo.members.with(2, moved) }

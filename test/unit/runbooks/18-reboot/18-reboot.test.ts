@@ -104,6 +104,31 @@ test('no machine reboots if a member goes down while the question is open', asyn
   assert.deepEqual(w.log, [])
 })
 
+test('a unit that stops with HAProxy or keepalived is named, starts again, and must keep running', async t => {
+  for (const own of ['haproxy', 'keepalived']) {
+    const running = { ActiveState: 'active', UnitFileState: 'enabled' }
+    const w = await site({
+      [`lb1 unit ${own}`]: { ...running, RequiredBy: 'pooler.service' },
+      'lb1 output pending_upgrades': 'libc6',
+    })
+    const upgrade = () => w.run(reboot, ['--upgrade', '--if-needed', '--limit', 'lb1'])
+    await upgrade()
+    assert.match(JSON.stringify(w.events), /haproxy or keepalived also stops pooler.service \(lb1\)/)
+    assert.match(
+      w.log.join(),
+      /stop haproxy.*start haproxy.service,lb1: systemctl start --no-block pooler.service/,
+    )
+
+    if (own === 'haproxy') continue
+    w.onRequest((_, { text }) => {
+      if (text.includes('apt-get upgrade')) w.answers['lb1 unit pooler'] = { ActiveState: 'failed' }
+    })
+    skipWaits(t)
+    await assert.rejects(upgrade, { exit: 1, message: 'pooler.service on lb1 does not run' })
+    await assert.rejects(upgrade, { exit: 1, message: 'pooler.service on lb1 does not run' })
+  }
+})
+
 const STOPPED = { ActiveState: 'inactive', UnitFileState: 'enabled' }
 const DISABLED = { ActiveState: 'active', UnitFileState: 'disabled' }
 const FULL_BOOT = {

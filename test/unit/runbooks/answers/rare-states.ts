@@ -4,6 +4,7 @@ import { HEADER, isAsPackaged } from '../../../../lib/resources/files.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { parentDirectory } from '../../../../runbooks/03-datadir.ts'
 import { copyServiceResources } from '../../../../runbooks/etcd/backup/restic/service.ts'
+import { brokenClients } from '../../../../runbooks/etcd/clients/local-clients.ts'
 import { isAheadOf } from '../../../../runbooks/etcd/cluster/data-comparison.ts'
 import { differentHistories } from '../../../../runbooks/etcd/cluster/histories.ts'
 import { uncoveredAddress } from '../../../../runbooks/etcd/cluster/identity.ts'
@@ -32,6 +33,9 @@ import { pick } from './samples.ts'
 // Reads that a runbook reaches only in a rare state. Their checks are called directly.
 
 export const RARE_ANSWERS = {
+  'etcd1 text /var/lib/etcd-runbooks/clients': '{"clients":["patroni","app.service"]}',
+  'unit app.service': { ActiveState: 'active', MainPID: '9' },
+  connected_programs: 'patroni',
   ...pick('look_up_srv', 'resolve_names'),
   'getent ahosts etcd1': '10.0.0.11',
   'getent ahosts etcd2': '10.0.0.12',
@@ -83,6 +87,7 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
     members: ['3.4.45', '3.5.33'].map(version => withOldVersion(member, version)),
   }),
   detectClients(member),
+  allProblems(brokenClients(member.cluster)),
   installedRules(member),
   firewallSettings(
     like(member, { cluster: { ...member.cluster, firewall: { tool: 'ufw', ssh: [] } } }),

@@ -1,0 +1,62 @@
+import { allProblems, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { except, type Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { recheck } from '../../../lib/steps/wait.ts'
+import { brokenClients } from '../clients/local-clients.ts'
+import { demotionRisk } from '../clients/patroni.ts'
+import { dependentUnits } from '../cluster/dependent-units.ts'
+import { inspect, inspectMembers } from '../cluster/state.ts'
+
+type Stop = {
+  /** After a `restart`, the default, the member starts with its own settings. Nothing refuses a `repair`. */
+  purpose?: 'restart' | 'removal' | 'repair'
+  /** Accepts a demotion of PostgreSQL. The default is --allow-downtime. */
+  allowDowntime?: boolean
+  /** The serving members that stop, if the inventory does not list them. `hosts` then has those that ssh reaches. */
+  unlisted?: { name: string }[]
+}
+
+const asRefusal = async (found: Promise<Problem | undefined>) => {
+  const problem = await found
+  return (
+    problem &&
+    refused(problem.message, {
+      ...problem.details,
+      kind: problem.kind,
+      state: 'this step has not stopped a member',
+      next: [problem.details.next, 'Then run the same command again.'],
+    })
+  )
+}
+
+/**
+ * What a stop of these members and load balancers would harm. Ask before the question, and again before each stop.
+ * A member that does not serve gets only warnings, because its stop may be the cure.
+ */
+export async function harmOfStop(
+  { cluster, options }: Pick<Run, 'cluster' | 'options'>,
+  hosts: Host[],
+  { purpose = 'restart', allowDowntime = options.allowDowntime, unlisted }: Stop = {},
+): Promise<Problem[]> {
+  if (purpose === 'repair') return allProblems(dependentUnits(hosts))
+  const members = await inspectMembers(hosts.filter(({ role }) => role === 'member'))
+  const up = members.filter(({ name, status }) =>
+    unlisted ? unlisted.some(one => one.name === name) : status,
+  )
+  const isRestart = purpose === 'restart'
+  return allProblems([
+    // --allow-downtime does not lift this refusal, because the repair stops nothing.
+    asRefusal(dependentUnits(up)),
+    dependentUnits(except(members, up)),
+    dependentUnits(hosts.filter(({ role }) => role !== 'member')),
+    isRestart && up.length === members.length && brokenClients(cluster, hosts).map(asRefusal),
+    (unlisted ?? up).length > 0 &&
+      demotionRisk(await inspect(cluster), allowDowntime, unlisted ? undefined : up),
+  ])
+}
+
+/** The second check, inside the step of a restart. It can take a while, so the check of quorum must follow. @throws Problem exit 5 */
+export async function recheckHarm(run: Run, hosts: Host[]): Promise<void> {
+  await recheck(run.cluster, () => harmOfStop(run, hosts))
+  run.cluster.facts.clear()
+}
