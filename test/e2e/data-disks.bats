@@ -91,8 +91,8 @@ all_crashed() { ! pids | grep -Fx "$1"; }
   run -0 runbook 01-install
   run -0 runbook 01-install --dry-run
   run ! on etcd1 apt-get -y purge etcd-server
-  on etcd1 sh -c 'touch /var/lib/etcd/kept && apt-get -qq -y --allow-change-held-packages purge etcd-server'
-  on etcd1 sh -c 'test -e /var/lib/etcd/kept && id etcd'
+  on etcd1 sh -c 'apt-get -qq -y --allow-change-held-packages purge etcd-server'
+  on etcd1 sh -c 'test -e /var/lib/etcd/etcd1.etcd/member && id etcd'
   run -0 runbook all --yes
   eventually 60 all_serve
 }
