@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { paste, usage } from '../errors/problem.ts'
+import { Problem, paste, usage } from '../errors/problem.ts'
+import { decodeText } from './typed-text.ts'
 
 /** A value that nothing prints: no log, no JSON, no error and no template string. */
 export class Secret {
@@ -18,11 +19,13 @@ export class Secret {
 export const bytesOf = (content: string | Buffer | Secret): Buffer =>
   content instanceof Secret ? content.reveal() : Buffer.from(content)
 
-const eachLine = (text: string): Secret[] =>
-  text.split(/\r?\n/).flatMap(line => (line ? new Secret(line) : []))
+const eachLine = (bytes: Buffer, source: string): Secret[] =>
+  decodeText(bytes, source)
+    .split('\n')
+    .flatMap(line => (line ? new Secret(line) : []))
 
 /** One secret for each non-empty line of a file. */
-export const secretsIn = (file: string): Secret[] => eachLine(readFileSync(file, 'utf8'))
+export const secretsIn = (file: string): Secret[] => eachLine(readFileSync(file), file)
 
 /** A pipe can be read only once, but several clusters may need it. */
 const descriptors = new Map<number, Secret[]>()
@@ -32,9 +35,11 @@ export const fromDescriptor = (option: string, descriptor: number, seconds = 120
   // readFileSync has no timeout.
   const read = () => execFileSync('cat', { stdio: [descriptor, 'pipe', 'ignore'], timeout: seconds * 1000 })
   try {
-    if (!descriptors.has(descriptor)) descriptors.set(descriptor, eachLine(String(read())))
+    if (!descriptors.has(descriptor))
+      descriptors.set(descriptor, eachLine(read(), `The input of --${option}`))
     return descriptors.get(descriptor)!
   } catch (error) {
+    if (error instanceof Problem) throw error
     const isTimeout = (error as NodeJS.ErrnoException).code === 'ETIMEDOUT'
     throw usage(`--${option} ${descriptor} can't be read`, {
       because: isTimeout ? `its writer did not close it within ${seconds} s` : undefined,

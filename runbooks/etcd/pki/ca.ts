@@ -79,6 +79,7 @@ const readCertificates = (files: CaPaths): X509Certificate[] => {
   const found = attempt(() => certificatesIn(text))
   if (found?.length) return found
   throw usage(`${files.certificate} contains no readable certificate`, {
+    because: 'PEM is needed. The file is damaged, or is DER, PKCS#12 or UTF-16',
     next: command`openssl x509 -in ${files.certificate} -noout -text`,
   })
 }

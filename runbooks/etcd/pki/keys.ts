@@ -52,7 +52,7 @@ const opened = new Map<string, KeyObject>()
 
 /** Parses a PEM key in PKCS#8, PKCS#1 or SEC 1 form. @throws Error if it is invalid or still locked */
 export const openKey = (text: Secret, passphrase?: Secret): KeyObject => {
-  const pem = text.reveal().toString('latin1')
+  const pem = new TextDecoder().decode(text.reveal())
   const key = opened.get(pem) ?? createPrivateKey({ key: pem, passphrase: passphrase?.reveal() })
   opened.set(pem, key)
   return key
@@ -71,8 +71,14 @@ export const keyIn = ({ path, shown, text }: KeyFile): KeyObject => {
           next: 'give its passphrase: --pki-passphrase-fd N, or pki.passphraseFile in the inventory',
         })
       : usage(`${shown} contains no readable private key`, {
-          because: 'a key in PKCS#8, PKCS#1 or SEC 1 form is needed, as PEM',
-          next: ['print the error:', command`openssl pkey -in ${path} -noout`],
+          because:
+            'a key in PKCS#8, PKCS#1 or SEC 1 form is needed, as PEM. The file is damaged, or is DER, PKCS#12 or UTF-16',
+          next: [
+            'print the error:',
+            command`openssl pkey -in ${path} -noout`,
+            'If it is DER, convert it, and replace it with the new file:',
+            command`openssl pkey -inform DER -in ${path} -out ${`${path}.new`}`,
+          ],
         })
   }
 }

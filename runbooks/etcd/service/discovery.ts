@@ -5,6 +5,7 @@ import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
 import { Secret } from '../../../lib/util/secret.ts'
+import { decodeText } from '../../../lib/util/typed-text.ts'
 import { bootstrapToken, isDiscoveryDone } from '../cluster/bootstrap-token.ts'
 import type { Member } from '../cluster/state.ts'
 import type { Settings } from '../config/etcd-yaml.ts'
@@ -30,7 +31,8 @@ const tlsFiles = ({ etcd }: ClusterSpec) => TLS_FILES.filter(({ key }) => etcd.d
 export const readDiscoveryTls = (cluster: ClusterSpec) =>
   tlsFiles(cluster).map(({ key, path }) => {
     try {
-      return { key, path, text: readFileSync(cluster.etcd.discoveryTls![key]!, 'utf8') }
+      const local = cluster.etcd.discoveryTls![key]!
+      return { key, path, text: decodeText(readFileSync(local), local) }
     } catch (error) {
       throw usage(`etcd.discoveryTls.${key} cannot be read: ${(error as Error).message}`, {
         next: "correct the path in the inventory. A relative path starts in the inventory's folder",

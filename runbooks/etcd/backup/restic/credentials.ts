@@ -2,38 +2,41 @@ import { readFileSync } from 'node:fs'
 import { usage } from '../../../../lib/errors/problem.ts'
 import { requirePrivate, unreadable } from '../../../../lib/resources/local-files.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
+import { decodeText, notUtf8, parseVariables } from '../../../../lib/util/typed-text.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { type Elsewhere, sftpDestination } from '../../inventory/schema/elsewhere.ts'
 
 const NAMED = 'backup.elsewhere in the inventory names it'
 
-const readFile = (path: string, { isSecret = true } = {}): string => {
+const readFile = (path: string, { isSecret = true, decode = decodeText } = {}): string => {
   try {
     if (isSecret) requirePrivate(path, 'it gives access to the restic repository')
-    const text = readFileSync(path, 'utf8').trim()
-    if (!text) throw usage(`${path} is empty`, { because: NAMED, next: 'see docs/restic.md, “Set up”' })
+    const text = decode(readFileSync(path), path)
+    if (!text.trim())
+      throw usage(`${path} is empty`, { because: NAMED, next: 'see docs/restic.md, “Set up”' })
     return text
   } catch (error) {
     throw unreadable(error, path, { because: NAMED, next: 'put the file there, or correct the path' })
   }
 }
 
+/** An existing repository may have a password of random bytes. Only a variable's limit applies: it cannot have a NUL. */
+const readPassword = (path: string): string => {
+  const text = readFile(path, { decode: bytes => new TextDecoder().decode(bytes) })
+  if (text.includes('\0')) throw notUtf8(path)
+  return text.trim()
+}
+
 /** These variables would override the inventory. */
 const RESERVED = /^RESTIC_(REPOSITORY|PASSWORD)/
 
-const variablesIn = (path: string): [string, string][] =>
-  readFile(path)
-    .split('\n')
-    .map(line => line.trim())
-    .filter(line => line && !line.startsWith('#'))
-    .map(line => {
-      const [, name, , value = ''] = /^(?:export +)?([A-Za-z_]\w*)=(["']?)(.*)\2$/.exec(line) ?? []
-      if (!name)
-        throw usage(`${path} has a line that is not NAME=value`, { next: 'correct or remove that line' })
-      if (RESERVED.test(name))
-        throw usage(`${path} sets ${name}`, { next: 'remove that line. backup.elsewhere has this setting' })
-      return [name, value]
-    })
+const variablesIn = (path: string): [string, string][] => {
+  const variables = parseVariables(readFile(path), path)
+  const [reserved] = variables.find(([name]) => RESERVED.test(name)) ?? []
+  if (reserved)
+    throw usage(`${path} sets ${reserved}`, { next: 'remove that line. backup.elsewhere has this setting' })
+  return variables
+}
 
 /** The variables that open a repository. @throws Problem exit 2 */
 export const environmentOf = ({
@@ -48,7 +51,7 @@ export const environmentOf = ({
   return Object.entries({
     ...own,
     RESTIC_REPOSITORY: repository.replace(/(?<=^rest:https?:\/\/)/, login),
-    RESTIC_PASSWORD: readFile(passwordFile),
+    RESTIC_PASSWORD: readPassword(passwordFile),
   }).map(([name, value]) => [name, new Secret(value)])
 }
 
@@ -56,8 +59,8 @@ export const environmentOf = ({
 export const sshKeysOf = ({ repository, identityFile, knownHostsFile }: Elsewhere) =>
   sftpDestination(repository)
     ? {
-        identity: new Secret(`${readFile(identityFile!)}\n`),
-        knownHosts: new Secret(`${readFile(knownHostsFile!, { isSecret: false })}\n`),
+        identity: new Secret(`${readFile(identityFile!).trim()}\n`),
+        knownHosts: new Secret(`${readFile(knownHostsFile!, { isSecret: false }).trim()}\n`),
       }
     : undefined
 
@@ -82,7 +85,7 @@ export const pkiRepository = ({ backup: { elsewhere } }: ClusterSpec): Elsewhere
 
 /** @throws Problem exit 2 if the members' password would also decrypt the CA keys */
 export const requireOwnPkiPassword = ({ passwordFile, pki }: Elsewhere): void => {
-  if (pki && readFile(pki.passwordFile) === readFile(passwordFile))
+  if (pki && readPassword(pki.passwordFile) === readPassword(passwordFile))
     throw usage('backup.elsewhere.pki needs its own password', {
       because: 'every member has the password of the snapshots, and could read the CA keys',
       next: 'set backup.elsewhere.pki.passwordFile to a file with another password',

@@ -107,13 +107,21 @@ const ROWS: [damage: (certs: CertificateFolder) => void, what: string, next: Reg
   ],
   [
     certs => certs.write('etcd2.pem', certs.read('etcd2.pem').slice(0, 300)),
-    'certs/etcd2.pem is not PEM, or damaged',
+    'certs/etcd2.pem is not PEM in UTF-8, or damaged',
     /copy it again/,
   ],
   [
     certs => certs.write('etcd2-key.pem', certs.read('etcd2-key.pem').slice(0, 100)),
     'certs/etcd2-key.pem contains no readable private key',
     /openssl pkey/,
+  ],
+  [
+    certs => {
+      openssl('pkey', '-in', certs.at('etcd2-key.pem'), '-outform', 'DER', '-out', certs.at('etcd2.key'))
+      rmSync(certs.at('etcd2-key.pem'))
+    },
+    'certs/etcd2.key contains no readable private key',
+    /openssl pkey -inform DER/,
   ],
   [
     certs => rmSync(certs.at('etcd2-key.pem')),
@@ -157,3 +165,14 @@ for (const [damage, what, next] of ROWS)
     assert.ok(sentences.includes(what), sentences.join('\n'))
     assert.match(adviceText(error.details.next), next)
   })
+
+test(
+  'keys and certificates may have a byte order mark and Windows line endings',
+  needs('openssl'),
+  async () => {
+    const { certs, demo } = providedCertificates()
+    for (const name of ['ca.pem', 'etcd2.pem', 'etcd2-key.pem'])
+      certs.write(name, `\uFEFF${certs.read(name).replaceAll('\n', '\r\n')}`)
+    await assert.doesNotReject(prepareCertificates(demo(), {}, NO_PROMPTS))
+  },
+)

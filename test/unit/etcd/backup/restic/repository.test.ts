@@ -45,7 +45,9 @@ test('credentials must be private and valid, and the CAs need their own password
   for (const [more, message] of [
     [{ passwordFile: '/etc/passwd' }, /can be read by others/],
     [{ passwordFile: put('a', '\n') }, /is empty/],
-    [{ environmentFile: put('a', 'hunter2') }, /not NAME=value$/],
+    [{ environmentFile: put('a', 'hunter2') }, /:1: this line is not NAME=value$/],
+    [{ passwordFile: put('a', 'h\0u\0n\0t\0') }, /^\S+ is not UTF-8 text$/],
+    [{ environmentFile: put('a', 'A\0=\0h\0') }, /^\S+ is not UTF-8 text$/],
     [{ environmentFile: put('a', 'RESTIC_PASSWORD_FILE=a') }, /sets RESTIC_PASSWORD_FILE/],
   ] as const)
     assert.throws(() => environmentOf(settings(more)), { exit: 2, message })
