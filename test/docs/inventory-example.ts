@@ -56,6 +56,7 @@ export const jsonSchema = (): string => {
     $schema: 'http://json-schema.org/draft-07/schema#',
     title: 'Inventory of etcd clusters (hosts.yaml)',
     ...inventory.json,
+    patternProperties: { '^x-': { description: 'A place for YAML anchors.' } },
   }
   return `${JSON.stringify(schema, null, 2)}\n`
 }

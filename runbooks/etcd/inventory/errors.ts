@@ -1,4 +1,4 @@
-import { isNode } from 'yaml'
+import { isNode, LineCounter } from 'yaml'
 import { type Problem, usage, warning } from '../../../lib/errors/problem.ts'
 
 /** Offsets in the inventory's text. The end is exclusive. */
@@ -10,6 +10,7 @@ export type InventorySource = {
   name: string
   directory: string
   text: string
+  lines: LineCounter
   /** The positions of keys and scalar values, by `pathKey`. */
   ranges: Map<string, { key: Range; value: Range }>
   errors: { range: Range; message: string }[]
@@ -49,6 +50,10 @@ export type Location = { source: InventorySource; path: Path }
 /** Whether the file sets a key. Otherwise its value is a default. */
 export const has = ({ source, path }: Location): boolean => source.ranges.has(pathKey(path))
 
+/** Whether the file has this value in quotes. */
+export const isQuoted = (location: Location): boolean =>
+  has(location) && /["']/.test(location.source.text.charAt(rangeAt(location, 'value')[0]))
+
 /** The position of a key or its value. A missing key gets the position of its parent. */
 const rangeAt = ({ source, path }: Location, part: 'key' | 'value'): Range =>
   source.ranges.get(pathKey(path))?.[part] ??
@@ -59,14 +64,21 @@ export const addError = (location: Location, message: string, part: 'key' | 'val
   void location.source.errors.push({ range: rangeAt(location, part), message })
 
 /** Line and column of an offset, counted from 1. */
-export const position = (text: string, offset: number): [line: number, column: number] => {
-  const lines = text.slice(0, offset).split('\n')
-  return [lines.length, lines.at(-1)!.length + 1]
+export const position = ({ lines }: InventorySource, offset: number): [line: number, column: number] => {
+  const { line, col } = lines.linePos(offset)
+  return [line, col]
+}
+
+/** The start of reading a text. */
+export const sourceOf = (name: string, directory: string, text: string): InventorySource => {
+  const lines = new LineCounter()
+  for (const { index } of text.matchAll(/^|(?<=\n)/g)) lines.addNewLine(index)
+  return { name, directory, text, lines, ranges: new Map(), errors: [] }
 }
 
 /** `hosts.yaml:7:9: …`, which editors and terminals show as a link. */
-const withPosition = ({ name, text }: InventorySource, start: number, message: string): string =>
-  `${name}:${position(text, start).join(':')}: ${sanitize(message)}`
+const withPosition = (source: InventorySource, start: number, message: string): string =>
+  `${source.name}:${position(source, start).join(':')}: ${sanitize(message)}`
 
 /** A warning with its file, line and column. */
 export const warningAt = (location: Location, message: string, brief?: string): Problem =>
@@ -81,9 +93,9 @@ const WIDTH = 71
 const CONTEXT = 30
 
 /** Two lines of the file, with carets below the error. Long lines are cut at spaces, if they have any. */
-const excerpt = (text: string, [start, end]: Range): string[] => {
-  const [line, column] = position(text, start)
-  const lines = text.split(/\r?\n/, line)
+const excerpt = (source: InventorySource, [start, end]: Range): string[] => {
+  const [line, column] = position(source, start)
+  const lines = source.text.split(/\r?\n/, line)
   const [last, at] = [sanitize(lines.at(-1)!), column - 1]
   const isInView = Math.min(at + end - start, last.length) <= WIDTH || at <= CONTEXT
   const from = isInView ? 0 : at - CONTEXT + last.slice(at - CONTEXT, at).indexOf(' ') + 1
@@ -111,7 +123,7 @@ export const throwIfInvalid = (source: InventorySource): void => {
   const messages = distinct
     .slice(0, MAX_ERRORS)
     .map(({ range, message }) =>
-      [withPosition(source, range[0], message), ...excerpt(source.text, range)].join('\n'),
+      [withPosition(source, range[0], message), ...excerpt(source, range)].join('\n'),
     )
   if (distinct.length > MAX_ERRORS) messages.push(`… and ${distinct.length - MAX_ERRORS} more.`)
   throw usage(messages.join('\n'), { state: 'no host was contacted', next: 'see hosts.example.yaml' })

@@ -1,3 +1,5 @@
+import { asBoolean, asInteger, asText } from './value-types.ts'
+
 // The values of `etcd.config`. Source: the struct `Config` and its method `Validate` in etcd's embed/config.go.
 
 const isText = (value: unknown) => typeof value === 'string'
@@ -24,7 +26,7 @@ const TYPES = {
   count: {
     keys: /^max-|-(cost|count|entries|limit|megabytes|rate|ttl|validity)$/,
     accepts: isCount,
-    form: 'a whole number, without a unit or quotes',
+    form: 'a whole number, without a unit',
   },
   boolean: {
     keys: /\b(debug|enabled?|reuse|skip)\b|-(advance|buffer|check|compatible|defrag|mlock|vote)$/,
@@ -43,6 +45,18 @@ type ValueType = keyof typeof TYPES
 /** The type of a key in etcd's file. A `duration` is in nanoseconds there, but like `90s` as a flag. */
 export const typeOf = (key: string): ValueType =>
   (Object.keys(TYPES) as ValueType[]).find(type => TYPES[type].keys.test(key))!
+
+const withType = (key: string, value: unknown): unknown => {
+  if (value instanceof Object && !Array.isArray(value)) return withEtcdTypes(value as Record<string, unknown>)
+  const type = typeOf(key)
+  if (type === 'list') return typeof value === 'string' && /^[^\s,]+$/.test(value) ? [value] : value
+  if (type === 'text') return typeof value === 'number' ? asText(value) : value
+  return type === 'boolean' ? asBoolean(value) : asInteger(value)
+}
+
+/** Converts `yes`, `"100"` and similar values to the type of their key. */
+export const withEtcdTypes = (config: Record<string, unknown>): Record<string, unknown> =>
+  Object.fromEntries(Object.entries(config).map(([key, value]) => [key, withType(key, value)]))
 
 /** A value has the wrong type. The error continues the key's name. */
 export const typeProblem = (key: string, value: unknown): string | undefined => {
@@ -75,7 +89,7 @@ export const conflictProblem = (key: string, config: Record<string, unknown>): s
     config[key] === 'revision' &&
     !(isText(retention) && /^\d+$/.test(retention))
   )
-    return 'needs a number of revisions as `auto-compaction-retention`, in quotes, such as "10000"'
+    return 'needs a number of revisions as `auto-compaction-retention`, such as 10000'
 
   const heartbeat = Number(config['heartbeat-interval'] ?? 100)
   const election = Number(config['election-timeout'] ?? 1000)

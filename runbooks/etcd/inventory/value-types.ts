@@ -1,5 +1,5 @@
 import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
-import { addError, type Location, label, quoted } from './errors.ts'
+import { addError, isQuoted, type Location, label, pathKey, quoted } from './errors.ts'
 
 /** The type of a value in the inventory. */
 export type ValueType<T> = {
@@ -37,22 +37,38 @@ const invalid = (location: Location, error: string): never => {
   return undefined as never
 }
 
-/** A string, number or boolean. */
+/** `yes`, `Off` and `"true"` are booleans too. Any other value stays as it is. */
+export const asBoolean = (value: unknown): unknown => {
+  if (typeof value !== 'string') return value
+  return /^(true|yes|on)$/i.test(value) || (/^(false|no|off)$/i.test(value) ? false : value)
+}
+
+/** `"22"` is a number too. */
+export const asInteger = (value: unknown): unknown =>
+  typeof value === 'string' && /^-?(0|[1-9]\d{0,14})$/.test(value) ? Number(value) : value
+
+/** `1000` is a text too. A block such as `copy: |` ends with a line break. */
+export const asText = (value: unknown): unknown =>
+  typeof value === 'number' || typeof value === 'string' ? String(value).replace(/\n+$/, '') : value
+
+/** A string, number or boolean. `convert` accepts the other ways to write it. */
 const scalar = <T>(
   expected: string,
   json: ValueType<T>['json'],
+  convert: (given: unknown) => unknown,
   validate: (value: unknown) => string | undefined,
   normalize = (value: T, _directory: string): T => value,
 ): ValueType<T> => ({
   expected,
   json,
-  read: (value, location) => {
+  read: (given, location) => {
+    const value = convert(given)
     if (value === null || value === '')
       return invalid(location, `has no value. Write ${expected}, or remove the key`)
     if (typeof value === 'object') return invalid(location, `is a list or a map. Write ${expected}`)
     const error = validate(value)
     return error
-      ? invalid(location, `${quoted(value)} ${error}`)
+      ? invalid(location, `${quoted(given)} ${error}`)
       : normalize(value as T, location.source.directory)
   },
 })
@@ -74,9 +90,11 @@ export const text = (
   return scalar(
     expected,
     { type: 'string', ...pattern },
+    asText,
     value => {
       if (typeof value !== 'string') return `is read as a ${typeof value}. Put it in quotes`
-      return /\p{Cc}/u.test(value) ? 'has a control character. Remove it' : validate(value)
+      if (/\p{Cc}/u.test(value)) return 'has a line break or a control character. Remove it'
+      return value === value.trim() ? validate(value) : 'starts or ends with a space. Remove it'
     },
     normalize,
   )
@@ -85,16 +103,22 @@ export const text = (
 const oneOf = <T>(
   expected: string,
   json: ValueType<T>['json'],
+  convert: (given: unknown) => unknown,
   is: (value: unknown) => boolean,
-): ValueType<T> => scalar(expected, json, value => (is(value) ? undefined : `is not ${expected}`))
+): ValueType<T> => scalar(expected, json, convert, value => (is(value) ? undefined : `is not ${expected}`))
+
+const asWord = (given: unknown) => {
+  if (asBoolean(given) === false) return 'off'
+  return typeof given === 'string' ? given.toLowerCase() : given
+}
 
 export const choice = <const W extends string>(...words: W[]) =>
-  oneOf<W>(`one of ${words.join(', ')}`, { enum: words }, value => words.includes(value as W))
+  oneOf<W>(`one of ${words.join(', ')}`, { enum: words }, asWord, value => words.includes(value as W))
 
-/** Only true and false: YAML 1.2 reads yes, no, on and off as strings. */
 export const boolean = oneOf<boolean>(
   'true or false',
   { type: 'boolean' },
+  asBoolean,
   value => typeof value === 'boolean',
 )
 
@@ -103,6 +127,7 @@ export const integer = (expected: string, from: number, to: number) =>
   oneOf<number>(
     `${expected}, a whole number from ${from} to ${to}`,
     { type: 'integer', minimum: from, maximum: to },
+    asInteger,
     value => typeof value === 'number' && value >= from && value <= to,
   )
 
@@ -113,7 +138,17 @@ export const list = <T>(item: ValueType<T>): ValueType<T[]> => ({
   read: (value, location) => {
     if (value === null) return invalid(location, 'has no value. Write a list, or remove the key')
     const items = Array.isArray(value) ? value : [value]
-    return items.map((one, index) => item.read(one, child(location, index)))
+    return items.map((one, index) => {
+      const place = child(location, index)
+      // YAML reads `a, b`, and two lines without dashes, as one text.
+      const parts = typeof one === 'string' && !isQuoted(place) ? one.trim().split(/[\s,;]+/) : []
+      if (parts.length < 2) return item.read(one, place)
+      const form = `[${parts.filter(part => !/^-?$/.test(part)).join(', ')}]`
+      return invalid(
+        place,
+        `${quoted(one)} is read as one item. Write ${quoted(form)}, or ["…"] if it is one item`,
+      )
+    })
   },
 })
 
@@ -133,12 +168,15 @@ export const mapOf = <T>(
   what: string,
   validator: Validator,
   type: ValueType<T>,
+  limit = Number.POSITIVE_INFINITY,
 ): ValueType<Record<string, T>> => ({
   expected: 'a map',
   json: { type: ['object', 'null'], additionalProperties: type.json },
   read: (value, location) => {
     if (value !== null && !isMap(value))
       return invalid(location, `must be a map: one line \`${what}: …\` each`)
+    const size = Object.keys(value ?? {}).length
+    if (size > limit) return invalid(location, `has ${size} ${what}s. The limit is ${limit}`)
     const entries = Object.entries(value ?? {}).map(([name, one]) => {
       const error = validator(name)
       const entry = child(location, name)
@@ -228,8 +266,13 @@ export const shorthand = <K extends Keys>(
   read: (value, location) => {
     if (Array.isArray(value) && full.keys[key]!.type.json['type'] !== 'array')
       return invalid(location, `is a list. Write one ${key}, IPv6 without brackets`)
-    return value === null || isMap(value)
-      ? full.read(value, location)
-      : short.read({ [key]: value }, location)
+    if (value === null || isMap(value)) return full.read(value, location)
+    // The items of a list keep their positions.
+    const { ranges } = location.source
+    for (const at of Array.isArray(value) ? value.keys() : []) {
+      const range = ranges.get(pathKey([...location.path, at]))
+      if (range) ranges.set(pathKey([...location.path, key, at]), range)
+    }
+    return short.read({ [key]: value }, location)
   },
 })

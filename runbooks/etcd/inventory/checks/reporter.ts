@@ -17,7 +17,7 @@ export const reporterFor = (cluster: ClusterSpec, source: InventorySource) => {
       void cluster.warnings.push(warningAt(at(key), message, brief)),
   }
 }
-type Reporter = ReturnType<typeof reporterFor>
+export type Reporter = ReturnType<typeof reporterFor>
 
-/** Checks the keys of a cluster against each other, and against the other clusters. */
-export type Check = (cluster: ClusterSpec, reporter: Reporter, all: ClusterSpec[]) => void
+/** Checks the keys of a cluster against each other. */
+export type Check = (cluster: ClusterSpec, reporter: Reporter) => void

@@ -2,7 +2,7 @@ import { isIP, isIPv6 } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { listed } from '../../../../lib/util/text.ts'
 import { type HostSpec, hostsOf, ipAddressesOf, type Port, portsOf } from '../cluster.ts'
-import { isInNetwork, LOOPBACK_PEER } from '../formats.ts'
+import { LOOPBACK_PEER } from '../formats.ts'
 import type { Check } from './reporter.ts'
 
 // etcd FAQ, "What is failure tolerance?" and "What is maximum cluster size?"
@@ -33,9 +33,9 @@ const mixedFamilies: Check = ({ members }, { warn }) => {
 }
 
 /** A host's key in the file. */
-const keyOf = (host: HostSpec): string => `${host.role}s.${host.name}`
+export const keyOf = (host: HostSpec): string => `${host.role}s.${host.name}`
 
-const addresses: Check = (cluster, { error, keyError }, all) => {
+const addresses: Check = (cluster, { error, keyError }) => {
   for (const [at, host] of hostsOf(cluster).entries()) {
     const key = keyOf(host)
     const earlier = hostsOf(cluster).slice(0, at)
@@ -65,12 +65,6 @@ const addresses: Check = (cluster, { error, keyError }, all) => {
         `${host.name} and ${shared.name} are one machine (${host.address}). Give both the same \`ssh\``,
         `${key}.ssh`,
       )
-    for (const other of all.slice(0, all.indexOf(cluster)))
-      for (const { name } of hostsOf(other).filter(({ address }) => address === host.address))
-        error(
-          `${host.name} has the address of ${name} in cluster ${other.name}, ${host.address}. A machine can be in one cluster only`,
-          `${key}.address`,
-        )
   }
 }
 
@@ -96,31 +90,13 @@ const distinctPorts: Check = (cluster, { error }) => {
   }
 }
 
-/** A virtual IP and its VRRP id must be unique. VRRP needs a single address family. */
-const virtualAddress: Check = (cluster, { error, warn }, all) => {
+/** VRRP needs a single address family. */
+const virtualAddress: Check = (cluster, { error, warn }) => {
   const { virtualAddress: virtual, loadBalancers } = cluster
   if (!virtual) return
-  const { address, prefix, routerId } = virtual
+  const { address, prefix } = virtual
   const addressError = (message: string) =>
     error(`virtualAddress ${address} ${message}`, 'virtualAddress.address')
-  for (const other of all) {
-    const where = other === cluster ? '' : ` in cluster ${other.name}`
-    const owner = hostsOf(other).find(host => [host.address, host.peerAddress].includes(address))
-    if (owner) return addressError(`is the address of ${owner.name}${where}. Choose an unused address`)
-    // A conflict between two clusters is reported for the later cluster.
-    const otherVirtual = all.indexOf(other) < all.indexOf(cluster) && other.virtualAddress
-    if (!otherVirtual) continue
-    if (otherVirtual.address === address)
-      return addressError(`is also used by cluster ${other.name}. Choose an unused address`)
-    // The inventory does not describe networks, so assume at least a /24 or a /64.
-    const bits = Math.min(prefix, otherVirtual.prefix, isIPv6(address) ? 64 : 24)
-    if (otherVirtual.routerId === routerId && isInNetwork(address, `${otherVirtual.address}/${bits}`))
-      error(
-        `virtualAddress ${address} has the same VRRP id as cluster ${other.name}, ${routerId}. Change virtualAddress.routerId`,
-        'virtualAddress.routerId',
-      )
-  }
-
   const family = (address: string) => (isIPv6(address) ? 'IPv6' : 'IPv4')
   const mismatched = loadBalancers.find(host => isIP(host.address) !== isIP(address))
   if (!loadBalancers.length) addressError('needs load balancers. Add loadBalancers, or remove it')
@@ -140,8 +116,14 @@ const virtualAddress: Check = (cluster, { error, warn }, all) => {
     )
 }
 
-const firewall: Check = (cluster, { error, keyError }) => {
+const firewall: Check = (cluster, { has, error, keyError }) => {
   const { tool, ssh } = cluster.firewall
+  const rule = ['firewall.clients', 'firewall.ssh'].find(has)
+  if (rule && !has('firewall.tool'))
+    return keyError(
+      `${rule} has no effect without \`tool\`. Add \`tool: nftables\` or \`tool: ufw\` next to it`,
+      rule,
+    )
   if (tool === 'off' && cluster.monitoring.from.length)
     error(
       'monitoring.from opens a port without authentication, so it needs a firewall. Set `tool: nftables` under `firewall`. That filters only the ports of etcd and HAProxy',

@@ -1,4 +1,5 @@
 import { isFlag } from '../etcd-keys.ts'
+import { withEtcdTypes } from '../etcd-values.ts'
 import { directory, domain, localPath, persistentDirectory, port, seconds, urlRule } from '../formats.ts'
 import { DEFAULT_VERSION, FALLBACK_URL, RELEASES_URL } from '../releases.ts'
 import { anyMap, choice, list, section, shorthand, text, type Validator } from '../value-types.ts'
@@ -30,7 +31,9 @@ export const etcd = section({
   version: {
     about:
       'Full etcd version. A new patch release is rolled out one member at a time. For a new minor version, use 10-upgrade.',
-    type: text(`a version such as ${DEFAULT_VERSION}`),
+    type: text(`a version such as ${DEFAULT_VERSION}`, undefined, version =>
+      version.replace(/^v(?=\d)/i, ''),
+    ),
     default: DEFAULT_VERSION,
   },
   sha256: {
@@ -125,7 +128,7 @@ export const etcd = section({
   config: {
     about:
       'Other etcd settings, such as `quota-backend-bytes: 8589934592`. Use the keys of etcd’s configuration file with every `style`. They must exist in your etcd version. A change is rolled out one member at a time.',
-    type: anyMap,
+    type: { ...anyMap, read: (value, location) => withEtcdTypes(anyMap.read(value, location) ?? {}) },
     holds: isFlag,
     default: {},
   },

@@ -194,7 +194,7 @@ const cluster = section({
   access: {
     about:
       'Clients by name, each with its program (`patroni`, `apisix`, `kubernetes`), its writable key prefixes, or a map of `write`, `read` and `all`. Only in the map may a prefix end without a slash. 13-client-access writes their certificates and configuration, and revokes clients that you remove. Until it switches authentication on, every client certificate has full access.',
-    type: mapOf('client', userRule, shorthand('write', access, shortAccess)),
+    type: mapOf('client', userRule, shorthand('write', access, shortAccess), 1000),
     example: {
       'pg-main': { patroni: '/service/' },
       production: { kubernetes: true },
@@ -237,7 +237,7 @@ const cluster = section({
 export const inventory = section({
   clusters: {
     about: 'Clusters by name. Select them with --cluster NAME or --cluster all.',
-    type: mapOf('cluster', nameRule, cluster),
+    type: mapOf('cluster', nameRule, cluster, 5000),
     default: {},
     example: { demo: cluster },
   },
