@@ -1,5 +1,4 @@
 import { allProblems, notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
-import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { KUBERNETES_ETCD_PATHS, otherEtcdProcess } from '../../cluster/other-etcd.ts'
 import type { Member } from '../../cluster/state.ts'
 import { wouldChangeVersion } from '../../cluster/versions.ts'
@@ -8,8 +7,8 @@ import { uncoveredSourceAddress } from '../../pki/host-names.ts'
 
 /** Checks for an unmanaged etcd on the host, and the version of a running member. */
 export const existingEtcdProblems = (member: Member): Problems =>
-  [refusedByLaterRunbooks, unmanagedUnit, unheldPackage, otherBinaries, kubernetesEtcd, otherVersion].map(
-    check => check(member),
+  [refusedByLaterRunbooks, unmanagedUnit, otherBinaries, kubernetesEtcd, otherVersion].map(check =>
+    check(member),
   )
 
 const refusedByLaterRunbooks = async (member: Member) => {
@@ -24,16 +23,6 @@ const unmanagedUnit = ({ service, isActive, hasManagedUnit, cluster }: Member) =
   return warning(`there is an unmanaged ${UNIT}`, {
     because: `${service.FragmentPath} does not run, and the managed unit will replace it`,
     next: 'add --adopt to allow that. If both have the same path, the old file is kept as .before',
-  })
-}
-
-/** dpkg prints the selection (h: hold), then the state (n: none, c: removed). A hold does not protect a removed package. */
-const unheldPackage = async (member: Member) => {
-  const state = (await member.output(`dpkg-query -W -f '\${db:Status-Abbrev}' etcd-server`)) ?? ''
-  if (!/^(.c|[^h][^n])/.test(state)) return
-  return warning(`the package etcd-server is ${state[1] === 'c' ? 'still known to apt' : 'not held'}`, {
-    because: 'its update can stop etcd, and its purge deletes /var/lib/etcd',
-    next: state[1] === 'c' ? 'never purge it' : onHost(member, 'apt-mark hold etcd-server'),
   })
 }
 
