@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed, refused } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
@@ -7,6 +7,7 @@ import { disableSudoLog } from '../../../lib/ssh/sudo.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
 import { Secret } from '../../../lib/util/secret.ts'
+import { decodeText } from '../../../lib/util/typed-text.ts'
 import { type ClientFolder, previousFolders, roleOf, usesGateway } from './access.ts'
 import { readUsersAndRoles } from './users.ts'
 
@@ -19,7 +20,7 @@ export const newPassword = (): Secret => new Secret(randomBytes(24).toString('he
 export const passwordOf = (folder: ClientFolder): Secret | undefined => {
   // A killed run can leave only the previous folder.
   const file = join((!existsSync(folder.path) && previousFolders(folder).at(-1)) || folder.path, 'password')
-  const password = textOf(file)?.trim()
+  const password = existsSync(file) && decodeText(readFileSync(file), file).trim()
   if (!password) return
   if (!/\s/.test(password)) return new Secret(password)
   throw refused(`The password in ${file} has a space or a line break`, {
