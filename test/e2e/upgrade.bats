@@ -80,7 +80,7 @@ upgraded() {
   [[ $output == *'etcd 3.5.16 cannot be downgraded'* ]]
 }
 
-@test "F7: 3.5 upgrades to 3.6, even if members were replaced on an old 3.5" {
+@test "F7: 3.5 gets a patch release, and upgrades to 3.6, even if members were replaced on an old 3.5" {
   newest 3.6
   wanted 3.5.16
   for member in etcd2 etcd3; do
@@ -90,6 +90,13 @@ upgraded() {
   wanted "$NEWEST"
   run -5 runbook 10-upgrade --yes
   [[ $output == *'etcd 3.5.16 is too old'* ]]
+  wanted "$LATE_3_5"
+  upgraded
+  wanted 3.5.16
+  run -5 runbook all --yes
+  [[ $output == *'older than the running etcd'*'10-upgrade.ts'*'--back'* ]]
+  [ "$(versions)" = "$LATE_3_5" ]
+  upgraded --back
   wanted "$LATE_3_5"
   runbook all --yes
   wanted "$NEWEST"

@@ -17,7 +17,7 @@ import { skipLines } from '../runner/failures.ts'
 import { download } from './download.ts'
 
 const HELP = `Downloads the official archive of etcd ${DEFAULT_VERSION} into test/lab/mirror, and checks it against the built-in checksum.
-Then runs all.ts, a backup, a restore and the life cycle test on labs. Fails without a network.
+Then runs all.ts, a backup, a restore, the test of a client's prefix and the life cycle test on labs. Fails without a network.
 
   npm run test:official                     download from ${RELEASES_URL}
   npm run test:official -- --url URL        download from a mirror with the same paths
@@ -42,7 +42,7 @@ const options = asked(HELP, () => {
 $.cwd = ROOT
 
 /** The life cycle starts with this release, where its checksum is built in. */
-const UPGRADED = '3.5.33'
+const UPGRADED = '3.6.17'
 const isStandIn = Boolean(options.sha256)
 const version = options.etcd || DEFAULT_VERSION
 const arch = (await architecture()) as Architecture
@@ -59,11 +59,14 @@ try {
     await doing(`Download etcd ${UPGRADED}, for the upgrade`, arch, () =>
       download(archiveUrl(options.url || RELEASES_URL, UPGRADED, arch), earlier, directory),
     )
-  console.log('Running all.ts, a backup, a restore and the life cycle test. This takes a few minutes.')
+  console.log(
+    'Running all.ts, a backup, a restore, the test of a prefix and the life cycle test. This takes a few minutes.',
+  )
   let passed = 0
   let failed = 0
   for (const [name, file] of [
     ['official', 'test/official/official.bats'],
+    ['official-private-prefix', 'test/e2e/private-prefix.bats'],
     ['official-life-cycle', 'test/e2e/life-cycle.bats'],
   ] as const) {
     const result = await runBats(file, `${ROOT}test/results/${name}.xml`, {
