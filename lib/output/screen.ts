@@ -177,6 +177,7 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
       timer = (rewrites ? setInterval(draw, TICK) : setInterval(remind, REMIND)).unref()
       draw()
     },
+    isRunning: () => running !== undefined,
     output: (host: string, line: string) => {
       const text = plain(line).trim()
       if (text) running?.lastLines.set(plain(host), text)

@@ -12,7 +12,7 @@ ignore_missing() { # COMMAND...: exits if it fails for any reason other than a m
 # Link targets come from find, because each implementation of stat quotes them differently.
 describe_files() { # PATH...
   ignore_missing stat -c '%n|%F|%a|%U|%G|%s|%.3Y' -- "$@"
-  ignore_missing find "$@" -maxdepth 0 -type l -printf '%p|->|%l\n' -o -type f -size -2049 -exec sha256sum {} +
+  ignore_missing find "$@" -maxdepth 0 -type l -printf '%p|->|%l\n' -o -type f -size -8193 -exec sha256sum {} +
 }
 
 print_texts() { # SEPARATOR PATH...: prints the numbers of the regular files, then a separator and the text of each

@@ -2,9 +2,11 @@ import type { Options } from '../cli/options.ts'
 import { failed, type Problem } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
 import type { ChangeNote, Emit } from '../output/events.ts'
+import { linesOf } from '../util/text.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
 import type { Loss, Losses } from './losses.ts'
-import { type Script, sh } from './script.ts'
+import { PART } from './parts.ts'
+import { render, type Script, sh } from './script.ts'
 import type { Apply, Steps } from './steps.ts'
 
 /** How a host differs from a resource, and the script that fixes it. */
@@ -121,14 +123,27 @@ export const showDrift = async (
   emit({ event: 'plan', changes: describe(drift).notes })
 }
 
-/** Changes all these hosts at the same time. */
+/** Changes all these hosts at the same time. A long script gets a second for each line. */
 export const writeAll = async (steps: Steps, apply: Apply, title: string, drift: Drift[]): Promise<void> => {
   if (!drift.length) return
-  const { notes, timeout } = describe(drift)
   const scripts = new Map(drift.map(({ host, changes }) => [host, scriptOf(changes)]))
+  const lines = [...scripts.values()].map(script => linesOf(render(script).text).length)
+  const { notes, timeout } = describe(drift, Math.max(COMMAND_TIMEOUT, ...lines))
   await apply(title, { notes, timeout }, () =>
     steps.mutate(title, [...scripts.keys()], notes, host => host.change({ timeout })`${scripts.get(host)!}`),
   )
+}
+
+/** Like `writeAll`, with one script for each `PART` changes. Ctrl-C stops between them, and the next run finds the rest. */
+const writeInParts = async (steps: Steps, apply: Apply, title: string, drift: Drift[]): Promise<void> => {
+  const total = Math.max(0, ...drift.map(({ changes }) => changes.length))
+  for (let done = 0; done < total; done += PART) {
+    const part = drift
+      .map(({ host, changes }) => ({ host, changes: changes.slice(done, done + PART) }))
+      .filter(({ changes }) => changes.length)
+    if (done && !steps.options.dryRun) part[0]!.host.cluster.showProgress(`made ${done} of ${total} changes`)
+    await writeAll(steps, apply, title, part)
+  }
 }
 
 /** The error for a host that differs again right after its change. */
@@ -147,7 +162,7 @@ export const ensure = async (steps: Steps, title: string, hosts: Host[], resourc
     if (steps.options.confirm && (await findDrift(steps, hosts, resourcesOf)).length) await confirm()
     let drift = await findDrift(steps, hosts, resourcesOf)
     while (await steps.forRunbooks.losses.confirm(drift)) drift = await findDrift(steps, hosts, resourcesOf)
-    await writeAll(steps, apply, title, drift)
+    await writeInParts(steps, apply, title, drift)
     if (!drift.length || steps.options.dryRun) return
     const [remaining] = await findDrift(steps, hosts, resourcesOf)
     if (remaining) throw stillDiffers(remaining)

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import type { Interrupts } from '../cli/interrupts.ts'
 import type { Options } from '../cli/options.ts'
 import type { Prompter } from '../cli/prompts.ts'
@@ -66,6 +67,7 @@ export const createSteps = (
   const shown = new Set<string>()
   let lastChange = 'the first checks'
   const log = commandLog(emit)
+  const checkpoint = () => interrupts.checkpoint(lastChange)
 
   /** Whether the changes that this dry run has planned remove the problem, for example because they are its only advice. */
   const isFixPlanned = ({ kind, details }: Problem) => {
@@ -105,7 +107,7 @@ export const createSteps = (
   /** The hosts can change while the operator thinks, so they are read again afterwards. */
   const ask = async (question: string, prompt: (question: string) => Promise<void>) => {
     if (dryRun) return
-    interrupts.checkpoint(lastChange)
+    checkpoint()
     requireLock(question)
     return progress.waitForAnswer(() => prompt(question)).finally(facts.clear)
   }
@@ -116,7 +118,7 @@ export const createSteps = (
     hosts: { name: string }[],
     body: (apply: Apply, confirm: () => Promise<void>) => Promise<unknown>,
   ): Promise<void> => {
-    interrupts.checkpoint(lastChange)
+    checkpoint()
     const end = progress.startStep(
       stepTitle,
       hosts.map(({ name }) => name),
@@ -125,7 +127,7 @@ export const createSteps = (
     let mustAsk = options.confirm
     let isPlanned = false
     const confirm = async () => {
-      interrupts.checkpoint(lastChange)
+      checkpoint()
       requireLock(stepTitle)
       if (mustAsk) await ask(stepTitle, prompts.before)
       mustAsk = false
@@ -261,7 +263,8 @@ export const createSteps = (
     /** Changes files on the operator's machine. A dry run only shows the title. */
     changeLocally: (title: string, work: () => unknown, more: ChangeOptions = {}): Promise<void> => {
       const { notes = [{ host: 'here', what: 'action', how: title }] } = more
-      return step(title, [], apply => apply(title, { ...more, notes }, async () => work()))
+      // Without a turn of the event loop, many such steps would delay signals and the heartbeat of the lock.
+      return step(title, [], apply => apply(title, { ...more, notes }, () => setImmediate().then(work)))
     },
 
     /** Tests the result, if this runbook has changed anything. `work` is as in `change`. */
@@ -284,6 +287,7 @@ export const createSteps = (
   return {
     forRunbooks,
     step,
+    checkpoint,
     mutate,
     excuse,
     isFixPlanned,

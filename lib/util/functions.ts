@@ -7,19 +7,26 @@ export const attempt = <T>(read: () => T): T | undefined => {
   }
 }
 
-/** Limits the memory of `status --watch`. */
-const MAX_ENTRIES = 500
+const caches: Map<string, { result: unknown; isUsed: boolean }>[] = []
 
 /** Caches a pure function of a text. The result is shared, so callers must not change it. */
 export const memoize = <T>(work: (text: string) => T): ((text: string) => T) => {
-  const known = new Map<string, T>()
+  const known = new Map<string, { result: T; isUsed: boolean }>()
+  caches.push(known)
   return text => {
-    if (!known.has(text)) {
-      if (known.size >= MAX_ENTRIES) known.clear()
-      known.set(text, work(text))
-    }
-    return known.get(text) as T
+    const entry = known.get(text) ?? { result: work(text), isUsed: true }
+    entry.isUsed = true
+    known.set(text, entry)
+    return entry.result
   }
+}
+
+/** Drops what `memoize` has not returned since the last call. So an endless loop needs the memory of two rounds. */
+export const forgetUnused = (): void => {
+  for (const known of caches)
+    for (const [text, entry] of known)
+      if (entry.isUsed) entry.isUsed = false
+      else known.delete(text)
 }
 
 /** Runs at most `most` tasks at the same time, in the order of their arrival. */
@@ -40,6 +47,22 @@ export const limiter = (most: number) => {
   }
 }
 
-/** Groups the items that have the same key. `keys` has one key for each item. Node 20 lacks `Map.groupBy`. */
-export const groupsOf = <Item>(items: Item[], keys: unknown[]): Item[][] =>
-  [...new Set(keys)].map(key => items.filter((_, at) => keys[at] === key))
+/** The items by their key, in their order. Node 20 lacks `Map.groupBy`. */
+export const groupBy = <Item, Key>(
+  items: Item[],
+  keyOf: (item: Item, at: number) => Key,
+): Map<Key, Item[]> => {
+  const groups = new Map<Key, Item[]>()
+  for (const [at, item] of items.entries()) {
+    const key = keyOf(item, at)
+    const group = groups.get(key) ?? []
+    group.push(item)
+    groups.set(key, group)
+  }
+  return groups
+}
+
+/** Groups the items that have the same key. `keys` has one key for each item. */
+export const groupsOf = <Item>(items: Item[], keys: unknown[]): Item[][] => [
+  ...groupBy(items, (_, at) => keys[at]).values(),
+]

@@ -138,17 +138,18 @@ export const rivalBackups = ({ lists }: ClusterState, latest: Backup | undefined
   const manifests = all.map(({ manifest }) => manifest).sort(newestFirst)
   const withId = (id: string) => manifests.filter(({ clusterId }) => clusterId === id)
   const isRunning = (id: string) => lists.some(running => running.id === id)
-  const addressesOf = (id: string) => withId(id).flatMap(({ address }) => address ?? [])
+  const addressesOf = (id: string) => [...new Set(withId(id).flatMap(({ address }) => address ?? []))]
   const own = latest.manifest.clusterId
   const start = withId(own).at(-1) ?? latest.manifest
   const overlaps = (id: string) => {
     const earlier = withId(id).filter(manifest => newestFirst(manifest, start) >= 0)
-    const later = withId(id).filter(manifest => !earlier.includes(manifest))
+    const later = withId(id).filter(manifest => newestFirst(manifest, start) < 0)
     // The members' own cluster is the older one, so the other cluster is the copy.
     if (latest.member && !earlier.length) return false
     // A member that a restore left out keeps saving, but it accepts no writes.
     const isLeftOut = all.some(({ member, manifest }) => member && manifest.clusterId === id)
-    return later.some(({ revision }) => !isLeftOut || earlier.every(old => old.revision < revision))
+    const [highest] = earlier.sort(highestFirst)
+    return later.some(({ revision }) => !isLeftOut || !highest || highest.revision < revision)
   }
   // If production is lost soon after a copy has started, only the addresses show that the copy did not replace it.
   const isElsewhere = (id: string) => {

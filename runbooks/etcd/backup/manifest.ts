@@ -83,9 +83,8 @@ export const listManifests = (cluster: ClusterSpec, directory = backupDirectory(
   `directory=${quote(directory)}
 case $(ls "$directory/" 2>&1 >/dev/null) in '') cd "$directory" ;; *'No such file'*) exit 0 ;; *) echo unread && exit ;; esac
 for file in *.db; do [ ! -e "$file" ] || printf 'snapshot %s\\n' "$file"; done
-set --
-for manifest in *.json; do [ ! -e "\${manifest%.json}.db" ] || set -- "$@" "$manifest"; done
-[ $# = 0 ] || sed '' -- "$@" 2>/dev/null || printf '\\nunread\\n'`
+for manifest in *.json; do [ ! -e "\${manifest%.json}.db" ] || printf '%s\\0' "$manifest"; done |
+  xargs -0r sed '' -- 2>/dev/null || printf '\\nunread\\n'`
 
 /** The good backups on a member, the newest first. None if the directory hangs: `unlistedOnMember` reports that. */
 export const backupsOn = async (host: Host): Promise<Manifest[]> =>

@@ -53,9 +53,9 @@ export const unlistedOnMember = async (host: Host): Promise<Problem | undefined>
     return warning(`Cannot read where ${name} saves its backups, ${LEFT_OUT}`, {
       next: 'check that backup.directory in your inventory is current',
     })
-  const good = goodBackups(cluster, output).map(({ file }) => file)
+  const good = new Set(goodBackups(cluster, output).map(({ file }) => file))
   const snapshots = linesOf(output).flatMap(line => /^snapshot (.+)/.exec(line)?.[1] ?? [])
-  const others = snapshots.filter(file => !good.includes(file))
+  const others = snapshots.filter(file => !good.has(file))
   return withoutManifest(name, backupDirectory(cluster), others)
 }
 

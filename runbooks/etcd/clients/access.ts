@@ -93,7 +93,7 @@ export const recordedClients = (cluster: ClusterSpec) =>
 const unlistedOwners = (cluster: ClusterSpec, directory: string, isRetired: boolean): string[] => {
   const recorded = recordedClients(cluster).flatMap(one => (one.isRetired === isRetired ? one.name : []))
   const all = new Set([...foldersIn(directory).map(ownerOf), ...recorded])
-  return [...all].filter(name => !clientNames(cluster).includes(name))
+  return [...all].filter(name => !Object.hasOwn(cluster.access ?? {}, name))
 }
 
 /** Clients that were removed from the inventory, and are not revoked yet. */
@@ -105,14 +105,17 @@ export const revokedClients = (cluster: ClusterSpec) =>
   unlistedOwners(cluster, revokedDirectory(cluster), true)
 
 /** All certificates that these clients have had. */
-export const certificatesOf = (cluster: ClusterSpec, clients: string[]): Recorded[] =>
-  recordedClients(cluster).filter(({ name }) => clients.includes(name))
+export const certificatesOf = (cluster: ClusterSpec, clients: string[]): Recorded[] => {
+  const owners = new Set(clients)
+  return recordedClients(cluster).filter(({ name }) => owners.has(name))
+}
 
 /** Marks the certificates of these clients as revoked, and moves their folders to pki/<cluster>/revoked. */
 export const moveToRevoked = (cluster: ClusterSpec, clients: string[]): void => {
   const [from, to] = [accessDirectory(cluster), revokedDirectory(cluster)]
   retire(cluster, certificatesOf(cluster, clients))
-  for (const folder of foldersIn(from).filter(folder => clients.includes(ownerOf(folder)))) {
+  const owners = new Set(clients)
+  for (const folder of foldersIn(from).filter(folder => owners.has(ownerOf(folder)))) {
     mkdirSync(join(to, ownerOf(folder)), { recursive: true, mode: 0o700 })
     renameSync(join(from, folder), join(to, ownerOf(folder), `${folder}.${Date.now()}`))
     for (const directory of [from, to]) sync(directory)

@@ -2,6 +2,7 @@ import { failed, type Problem, runbookCommand, warning } from '../../../lib/erro
 import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { inParts } from '../../../lib/steps/parts.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf, listedFew } from '../../../lib/util/text.ts'
@@ -33,21 +34,34 @@ const parsePermission = ({ permType = 0, key = '', range_end = '' }: PermissionJ
  * All users and roles. Only admins, clients of the inventory and the names in `also` have their roles and permissions.
  * @throws Problem exit 1 if etcd does not list them
  */
-export const readUsersAndRoles = async (member: Host, also: string[] = []): Promise<UsersAndRoles> => {
-  const names = [...(await adminUsers(member)), ...clientNames(member.cluster), ...also]
+export const readUsersAndRoles = (member: Host, also: string[] = []): Promise<UsersAndRoles> =>
+  member.cluster.facts.derive(`users ${member.name} ${also}`, async () => {
+    const names = [...(await adminUsers(member)), ...clientNames(member.cluster), ...also]
+    const parts = await inParts(member.cluster, ['read', 'users'], names, part =>
+      listUsersAndRoles(member, part),
+    )
+    return parseUsersAndRoles(parts.flat())
+  })
+
+const listUsersAndRoles = async (member: Host, names: string[]): Promise<string[]> => {
   const lines = linesOf(await member.output(sh`users_and_roles ${names}`))
   if (lines.at(-1) !== 'complete')
     throw failed(`Cannot list the users and roles on ${member.name}`, {
       output: lastLinesOf(lines.join('\n'), 3),
       next: runbookCommand('status'),
     })
+  return lines
+}
+
+/** Each part lists all names again, so a list does not replace the details of an earlier part. */
+const parseUsersAndRoles = (lines: string[]): UsersAndRoles => {
   const users = new Map<string, string[]>()
   const roles = new Map<string, Permission[]>()
-  for (const line of lines) {
+  for (const line of new Set(lines)) {
     const [, kind, name = '', json = ''] = /^(users?|roles?) (?:([^{]*) )?(\{.*)$/s.exec(line) ?? []
     const entry: ListJson = attempt(() => JSON.parse(json)) ?? {}
-    if (kind === 'users') for (const name of entry.users ?? []) users.set(name, [])
-    if (kind === 'roles') for (const name of entry.roles ?? []) roles.set(name, [])
+    if (kind === 'users') for (const name of entry.users ?? []) users.set(name, users.get(name) ?? [])
+    if (kind === 'roles') for (const name of entry.roles ?? []) roles.set(name, roles.get(name) ?? [])
     if (kind === 'user') users.set(name, entry.roles ?? [])
     if (kind === 'role') roles.set(name, entry.perm?.map(parsePermission) ?? [])
   }
@@ -70,8 +84,8 @@ export const unlistedUsers = async (member: Host): Promise<string[]> => {
     onAll(reachable(cluster.members), adminUsers),
     readUsersAndRoles(member),
   ])
-  const owned = [...admins.flat(), ...clientNames(cluster), ...cluster.unmanagedUsers]
-  return [...users.keys()].filter(name => !owned.includes(name))
+  const owned = new Set([...admins.flat(), ...clientNames(cluster), ...cluster.unmanagedUsers])
+  return [...users.keys()].filter(name => !owned.has(name))
 }
 
 /** etcd takes any bytes as a name. A command line has no NUL and a limited size, and etcdctl's JSON replaces invalid UTF-8. */
@@ -131,16 +145,16 @@ export const missingAuth = async (cluster: Cluster): Promise<Problem | undefined
 export const certificatesWithoutUser = async (member: Host) => {
   const { cluster } = member
   const [admins, { users }] = await Promise.all([adminUsers(member), readUsersAndRoles(member)])
-  const known = [...admins, ...clientNames(cluster), ...users.keys()]
+  const known = new Set([...admins, ...clientNames(cluster), ...users.keys()])
   const cas = certificatesIn(wantedCas(cluster, 'client'))
   // After an adoption, the PKI directory has pki.from. The hosts need no user, and the listed clients get one.
-  const owned = [
+  const owned = new Set([
     ...usedPairs(cluster).map(({ file }) => file.certificates[0]?.serialNumber),
     ...localRecord(cluster).map(({ serial }) => serial),
-  ]
+  ])
   return validClientCertificates(cluster, cas).filter(
     // Each folder in access gets a user, also if its certificate has no common name.
     ({ commonName = '', path, serial }) =>
-      !path.startsWith('access/') && !known.includes(commonName) && !owned.includes(serial),
+      !path.startsWith('access/') && !known.has(commonName) && !owned.has(serial),
   )
 }

@@ -139,10 +139,10 @@ export const localRecord = (cluster: Pick<ClusterSpec, 'pki'>): Recorded[] => {
     const [, name] = /^(?:access|revoked)\/(\w[\w.@-]*)(?:[./].*)?\/\1\.crt$/.exec(path) ?? []
     return name ? { kind: 'client', name, serial } : []
   })
-  const revoked = certificates.filter(({ isRevoked }) => isRevoked).map(({ serial }) => serial)
+  const revoked = new Set(certificates.filter(({ isRevoked }) => isRevoked).map(({ serial }) => serial))
   return mergeRecords([...recordFile(cluster), ...clients]).map(one => ({
     ...one,
-    isRetired: one.isRetired || revoked.includes(one.serial),
+    isRetired: one.isRetired || revoked.has(one.serial),
   }))
 }
 

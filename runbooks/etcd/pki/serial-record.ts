@@ -20,6 +20,7 @@ import {
   mergeRecords,
   parseRecord,
   type Recorded,
+  recordFile,
   writeLocalRecord,
 } from './local-record.ts'
 import { saveRevocations } from './revocation.ts'
@@ -28,12 +29,19 @@ import { wantedCas } from './trusted-cas.ts'
 // A lost machine cannot be asked for its certificates, and a copy of the PKI directory may be old. So every member
 // records the certificates of all hosts and clients, and the retired CAs. A load balancer records only its own.
 
-/** Entries of a record. Five members that renew their certificates every month reach it after 100 years. */
+/** Entries of a record that the PKI directory may lack. Five members that renew every month need 100 years for them. */
 const MAX_ENTRIES = 20_000
 
+/** The limit for a record with so many entries. Only a long record needs the PKI directory. */
+const limitFor = (cluster: Cluster, entries: number): number =>
+  MAX_ENTRIES + (entries > MAX_ENTRIES ? (attempt(() => recordFile(cluster).length) ?? 0) : 0)
+
 /** The record that one host has. A record that is too long is cut after its first surplus entry. */
-export const recordOn = async (host: Host) =>
-  parseRecord((await host.text(certificateRecord[host.role]))?.split('\n', MAX_ENTRIES + 2).join('\n'))
+export const recordOn = async (host: Host) => {
+  const text = (await host.text(certificateRecord[host.role])) ?? ''
+  const limit = limitFor(host.cluster, text.split('\n', MAX_ENTRIES + 2).length)
+  return parseRecord(text.split('\n', limit + 2).join('\n'))
+}
 
 /** A renewal leaves the previous version of each of the three pairs on disk. */
 const MAX_PREVIOUS = 20
@@ -61,7 +69,7 @@ const entriesOf = async (host: Host): Promise<Recorded[]> =>
 
 const tooLong = (host: Host) =>
   refused(`The record of certificates on ${host.name} is too long`, {
-    because: `the members have recorded more than ${MAX_ENTRIES} certificates. A compromised member can forge entries`,
+    because: `the members have recorded over ${MAX_ENTRIES} certificates more than pki/. A compromised member can forge entries`,
     next: [
       'remove the forged lines, or shut that machine down. To read the record:',
       onHost(host, `less ${certificateRecord.member}`),
@@ -80,8 +88,8 @@ export const readSerialRecord = async (cluster: Cluster, leaving: Host[] = []): 
     onAll([...hostsOf(cluster), ...leaving], entriesOf),
   ])
   const sizes = recorded.map(({ length }) => length)
-  if (mergeRecords(recorded.flat()).length > MAX_ENTRIES)
-    throw tooLong(members[sizes.indexOf(Math.max(...sizes))]!)
+  const { length } = mergeRecords(recorded.flat())
+  if (length > limitFor(cluster, length)) throw tooLong(members[sizes.indexOf(Math.max(...sizes))]!)
   const ofHosts = recorded
     .flat()
     .map(one => (one.kind === 'member' ? { ...one, isRetired: false } : one))

@@ -1,5 +1,6 @@
 import { notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { type Cluster, reachable } from '../../../lib/steps/host.ts'
+import { groupBy } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
@@ -47,13 +48,15 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
   const restore = (name: string, ...words: string[]) =>
     runbookCommand('09-restore', '--snapshot', name, words)
   const rivals = rivalBackups(state, latest, copies)
+  const byName = groupBy(copies, ({ manifest }) => manifest.file)
   const rows = copies
     .toSorted((a, b) => newestFirst(a.manifest, b.manifest))
     .flatMap(backup => {
       const { file, sha256, at, revision, keys = 'unknown', clusterId } = backup.manifest
-      const equal = copies.filter(({ manifest }) => manifest.file === file && manifest.sha256 === sha256)
+      const namesakes = byName.get(file)!
+      const equal = namesakes.filter(({ manifest }) => manifest.sha256 === sha256)
       const places = new Set(equal.map(one => one.member?.name ?? (one.resticId ? 'restic' : 'local')))
-      const name = isAmbiguous(backup, copies) ? `${file} ID ${idOf(backup).slice(0, 16)}` : file
+      const name = isAmbiguous(backup, namesakes) ? `${file} ID ${idOf(backup).slice(0, 16)}` : file
       const row = [name, utcMinute(at), revision, keys, [...places].join(', '), clusterId]
       return backup === equal[0] ? [[...row.map(String), describeChange(backup.manifest, now)]] : []
     })
@@ -67,7 +70,7 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
   )
   const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
   table({ columns, rows, optional: ['CLUSTER ID', 'SAVED', 'COMPARED TO NOW'] })
-  const hasForgery = copies.some(backup => isAmbiguous(backup, copies))
+  const hasForgery = copies.some(backup => isAmbiguous(backup, byName.get(backup.manifest.file)!))
   if (hasForgery) await report(warning('Different backups have the same name', { next: FORGED_COPY }))
   await report(unlisted)
   suggest(isNew ? restore('NAME', '--set-up') : [restore('NAME', '--keys', 'PREFIX'), restore('NAME')])

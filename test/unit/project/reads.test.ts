@@ -34,7 +34,7 @@ const READERS = [
 ].map(({ source }) => new RegExp(`^(${source})( |$)`, 's'))
 
 /** Commands that run their arguments, and the number of words before that command. */
-const WRAPPERS: Record<string, number> = { exec: 0, timeout: 1, http_get: 4, member_status: 1 }
+const WRAPPERS: Record<string, number> = { exec: 0, timeout: 1, xargs: 1, http_get: 4, member_status: 1 }
 
 /** These pass their arguments to etcdctl. So does `"$@" WORDS`. */
 const ETCDCTL = /^(etcdctl(_at|_over|_with)?|scratch_etcdctl|\$@)$/
@@ -114,6 +114,7 @@ test('the check finds changes in lists, substitutions, redirections, wrappers an
     ['member_status 2381 etcdctl member remove 1', 'etcdctl member remove 1'],
     ['etcdctl_at "$url" --command-timeout=2s del get', 'etcdctl_at $url --command-timeout=2s del get'],
     ['timeout -s KILL 5 reboot', 'reboot'],
+    ['ls | xargs -r rm', 'rm'],
     ['sed -n -i p a', 'sed -n -i p a'],
     ['find a -name b -delete', 'find a -name b -delete'],
     ['systemctl -q restart etcd', 'systemctl -q restart etcd'],

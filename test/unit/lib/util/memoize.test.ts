@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { memoize } from '../../../../lib/util/functions.ts'
+import { forgetUnused, memoize } from '../../../../lib/util/functions.ts'
 
 test('a result is computed once, even if it is undefined', () => {
   const asked: string[] = []
@@ -15,13 +15,13 @@ test('a result is computed once, even if it is undefined', () => {
   assert.deepEqual(asked, ['a', 'none', 'b'])
 })
 
-test('the cache is bounded, and evicted results are computed again', () => {
+test('the cache keeps any number of results, until a whole round has not used them', () => {
   let worked = 0
-  const find = memoize(text => {
-    worked++
-    return text.length
-  })
-  for (let n = 0; n < 2000; n++) assert.equal(find(`text ${n}`), `text ${n}`.length)
-  assert.equal(find('text 0'), 6)
-  assert.equal(worked, 2001)
+  const find = memoize(() => worked++)
+  const round = (texts: number) => {
+    for (let n = 0; n < texts; n++) assert.equal(typeof find(`text ${n}`), 'number')
+    forgetUnused()
+    return worked
+  }
+  assert.deepEqual([round(2000), round(2000), round(500), round(2000)], [2000, 2000, 2000, 3500])
 })
