@@ -84,9 +84,15 @@ export const unownedCertificates = async (
   }
 
   const files = usedPairs(state).map(({ file }) => file)
-  const earlier = new Set(crls.length ? earlierCertificates(state, record, new Set(crls.flat())) : [])
+  // An unreachable host cannot show which of its certificates it uses.
+  const unseen = hostsOf(state).flatMap(({ name, unreachable }) => (unreachable ? name : []))
+  const earlier = new Set(
+    (crls.length ? earlierCertificates(state, record, new Set(crls.flat())) : []).filter(
+      ({ kind, name }) => kind === 'client' || !unseen.includes(name),
+    ),
+  )
   const current = record.filter(
-    one => !one.isRetired && (one.kind === 'client' ? !earlier.has(one) : away.includes(one.name)),
+    one => !one.isRetired && !earlier.has(one) && (one.kind === 'client' || away.includes(one.name)),
   )
   const useOf = ({ kind, serial }: Recorded): string | undefined => {
     const copies = files.filter(({ certificates }) => certificates[0]?.serialNumber === serial)

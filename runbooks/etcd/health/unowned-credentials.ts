@@ -206,7 +206,7 @@ const readUsers = async (state: ClusterState) => {
   const named = await refusalForUserName(installed, [...found.users.keys()])
   const hostIsUser =
     named && problem('host-is-user', `${named.message}: ${named.details.because}`, named.details.next)
-  return { unlisted, problems: [...excess, adminPassword(withPassword)], hostIsUser }
+  return { unlisted, excess, withPassword, hostIsUser }
 }
 
 /** A run was killed, or left out a member, before the connections were closed. */
@@ -252,7 +252,7 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
   }
   const [
     certificates = [],
-    { unlisted: users = [], problems = [], hostIsUser } = {},
+    { unlisted: users = [], excess = [], withPassword = [], hostIsUser } = {},
     watches,
     restored,
     open,
@@ -275,7 +275,8 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     ...removedClients(accepted, users.filter(wasClient)),
     unknownUsers(users.filter(user => !wasClient(user) && fitsCommandLine(user))),
     undeletableUsers(users),
-    ...problems,
+    !restored && adminPassword(withPassword), // the repair after a restore discards it
+    ...excess,
     watches,
     ...notRevocable(certificates),
     ...unread,

@@ -135,7 +135,10 @@ for (const runbook of [access, all])
     }
     const [first, second] = [await replace(), await replace()]
     copyToRevoked(second[0]!)
+    // 13-client-access leaves a stopped member stopped.
+    w.on('etcd2').runs = runbook === all
     await w.run(runbook)
+    w.on('etcd2').runs = true
     assert.match(w.asked.join(), /etcd2/)
     await replace()
     assert.deepEqual([await w.run(all), revoked(), await failures()], [0, serialsOf(...first, ...second), ''])
