@@ -2,11 +2,18 @@ import { existsSync, realpathSync } from 'node:fs'
 import { delimiter, join, relative, resolve } from 'node:path'
 import { isNpx } from '../../../lib/cli/argv.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { CHECKOUT } from './checkout.ts'
+import { commandLine } from '../../../lib/util/quote.ts'
+import { CHECKOUT, IS_PACKAGE } from './checkout.ts'
 
 const real = (path = '') => attempt(() => realpathSync(path))
-const OWN_ZX = real(join(CHECKOUT, 'bin/zx'))
+const OWN_ZX = real(join(CHECKOUT, 'bin/zx.js'))
 const short = (path: string) => (/^\w.*\//.test(relative('.', path)) ? relative('.', path) : path)
+
+/** The path of a file of the runbooks, from the operator's directory. */
+const pathOf = (file: string) => (resolve(file) === join(CHECKOUT, file) ? file : short(join(CHECKOUT, file)))
+
+/** The path of the runbooks' zx. The package lacks the link bin/zx. */
+export const zxPath = () => pathOf(IS_PACKAGE ? 'bin/zx.js' : 'bin/zx')
 
 /** The words that start a runbook in the operator's shell and directory, such as `zx runbooks/status.ts`. */
 export const launcher = (name: string, { env, argv }: Pick<typeof process, 'env' | 'argv'> = process) => {
@@ -19,9 +26,21 @@ export const launcher = (name: string, { env, argv }: Pick<typeof process, 'env'
       ? [['zx'], onPath]
       : isNpx(env) && resolve().startsWith(env.npm_config_local_prefix ?? '')
         ? [['npx', 'zx'], started]
-        : [[short(join(CHECKOUT, 'bin/zx'))], OWN_ZX]
+        : [[zxPath()], OWN_ZX]
   // The operator's own runbook is outside this repository: see docs/own-runbook.md.
   if (!existsSync(join(CHECKOUT, script))) return [...words, script]
   // Only bin/zx finds the runbooks from any directory.
-  return [...words, program === OWN_ZX && !existsSync(script) ? script : short(join(CHECKOUT, script))]
+  return [...words, program === OWN_ZX && !existsSync(script) ? script : pathOf(script)]
 }
+
+/** A YAML file needs “see” before it, because the operator's inventory can have the same name. */
+const PAGE =
+  /(?<![\w./-])(?:(?:docs|runbooks)\/[\w/-]+\.md|SECURITY\.md|CHANGELOG\.md)|(?<=\b[Ss]ee )(?:hosts\.example\.yaml|examples\/[\w.@-]*\w)/g
+
+/** Gives each page that a text names, such as docs/restore.md, its path from the operator's directory. */
+export const locatePages = (text: string): string =>
+  text.replace(PAGE, page => (existsSync(join(CHECKOUT, page)) ? pathOf(page) : page))
+
+/** Makes the commands and the pages of --help work in the operator's shell and directory. */
+export const locateHelp = (text: string): string =>
+  locatePages(text).replace(/(?<= )zx runbooks\/([\w-]+)\.ts/g, (_, name) => commandLine(launcher(name)))

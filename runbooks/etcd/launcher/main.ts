@@ -6,6 +6,7 @@ import { shareScreen } from '../../../lib/output/screen.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
 import { selectClusters } from '../inventory/cluster.ts'
 import { load } from '../inventory/load.ts'
+import { locateHelp } from './command-name.ts'
 import { help, version } from './help.ts'
 import { refuseOptionsOfNpm } from './npm-options.ts'
 import { prepare, runOnCluster } from './run-cluster.ts'
@@ -37,7 +38,7 @@ export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode>
   if (at > 0) return printEarly(optionsBeforeScript(all, at), all)
   const info = infoOption(words)
   if (info) {
-    console.log(info === 'help' ? help(runbook) : version())
+    console.log(info === 'help' ? locateHelp(help(runbook)) : version())
     return EXIT.done
   }
   let options: Options<string> | undefined

@@ -5,7 +5,7 @@ import { usage } from '../../../lib/errors/problem.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { CHECKOUT } from './checkout.ts'
+import { zxPath } from './command-name.ts'
 
 /** npm has settings with these names too. They count only on its command line. */
 const NPM_SETTINGS = ['json', 'version', 'ca']
@@ -61,6 +61,6 @@ export const refuseOptionsOfNpm = (runbook: Runbook, options: Options<string>): 
   const descriptor = Math.max(options.sudoPasswordFd ?? 0, options.pkiPassphraseFd ?? 0)
   if (isNpx() && descriptor > 2)
     throw usage(`npx does not pass file descriptor ${descriptor} to the runbook`, {
-      next: [`replace “npx zx” in your command with:`, command`${`${CHECKOUT}bin/zx`}`],
+      next: [`replace “npx zx” in your command with:`, command`${zxPath()}`],
     })
 }

@@ -4,7 +4,7 @@ import { type Problem, usage } from '../../../lib/errors/problem.ts'
 import { emitter, jsonLines } from '../../../lib/output/events.ts'
 import { terminal } from '../../../lib/output/terminal.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { launcher } from './command-name.ts'
+import { launcher, locatePages } from './command-name.ts'
 
 /** `words` are all arguments of zx, and `at` is the position of the script. */
 export const optionsBeforeScript = (words: string[], at: number): Problem => {
@@ -23,7 +23,7 @@ export const printEarly = (
   options?: Options,
 ): ExitCode => {
   const shown = words.includes('--json') ? jsonLines(process.stdout) : terminal({ stream: process.stderr })
-  const emit = emitter([shown], { ...options, launcher })
+  const emit = emitter([shown], { ...options, launcher, locatePages })
   emit({ event: 'error', exit, message, details: { state: 'no host was contacted', ...details } })
   emit({ event: 'end', exit, changed: 0, failed: 1, hosts: 0, ms: 0, ok: 0 })
   return exit

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { launcher } from '../../../../runbooks/etcd/launcher/command-name.ts'
+import { emitter } from '../../../../lib/output/events.ts'
+import { launcher, locatePages } from '../../../../runbooks/etcd/launcher/command-name.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -43,7 +44,39 @@ for (const [how, cwd, started, env, expected] of cases)
 const zx = (...words: string[]) => spawnSync(`${own}/zx`, words, { cwd: outside, encoding: 'utf8' })
 
 test('bin/zx finds its runbooks from any directory', () => {
-  assert.match(zx(STATUS, '--help').stdout, /^Usage: zx runbooks\/status\.ts/)
+  const { stdout } = zx(STATUS, '--help')
+  assert.ok(stdout.startsWith(`Usage: ${own}/zx ${STATUS} `), stdout)
+  assert.ok(stdout.endsWith(` ${root}docs/runbooks/status.md\n`), stdout)
+})
+
+test('a page gets its path from the directory of the run, and other files keep their names', t => {
+  const before = process.cwd()
+  t.after(() => process.chdir(before))
+  const pages = (at: string) =>
+    `See ${at}hosts.example.yaml, ${at}SECURITY.md (${at}docs/restore.md), or ${at}runbooks/README.md.`
+  const others = 'hosts.example.yaml:3: docs/missing.md, /srv/docs/restore.md, the README.md in that folder'
+  for (const [cwd, at] of [
+    [root, ''],
+    [dirname(root), `${basename(root)}/`],
+    [outside, root],
+  ] as const) {
+    process.chdir(cwd)
+    assert.equal(locatePages(pages('')), pages(at))
+    assert.equal(locatePages(others), others)
+  }
+})
+
+test('an event gets the path of a page in its sentences, but not in commands and files', () => {
+  const page = 'docs/restore.md'
+  const events: string[] = []
+  const emit = emitter([event => events.push(JSON.stringify(event))], { locatePages: () => 'located' })
+  emit({ event: 'error', exit: 1, message: page, details: { because: page, output: page, next: page } })
+  emit({ event: 'note', message: '', next: [{ command: page }, { paste: page }] })
+  emit({ event: 'plan', changes: [{ host: 'etcd1', what: page, how: 'create', content: page }] })
+  assert.deepEqual(
+    events.map(text => text.split(page).length - 1),
+    [0, 2, 2],
+  )
 })
 
 test('a wrong call of table names its line in the runbook', () => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { GROUPS, optionsOf, parseOptions, unsupportedOptions } from '../../../../lib/cli/options.ts'
+import { locateHelp } from '../../../../runbooks/etcd/launcher/command-name.ts'
 import { help } from '../../../../runbooks/etcd/launcher/help.ts'
 import { main } from '../../../../runbooks/etcd/launcher/main.ts'
 import status from '../../../../runbooks/status.ts'
@@ -62,9 +63,9 @@ test('--help wins over invalid arguments, and the changelog has the version', as
   const { mock } = t.mock.method(console, 'log', () => {})
   const [, newest] = /^## (\d\S+)/m.exec(readFileSync('CHANGELOG.md', 'utf8')) ?? []
   for (const [words, expected] of [
-    ['--help --frobnicate', help(status)],
-    ['etcd1 --hosts -yh', help(status)],
-    ['--version --help', help(status)],
+    ['--help --frobnicate', locateHelp(help(status))],
+    ['etcd1 --hosts -yh', locateHelp(help(status))],
+    ['--version --help', locateHelp(help(status))],
     ['--version', `etcd-runbooks ${newest}`],
   ] as const) {
     assert.equal(await main(status, words.split(' ')), 0)
