@@ -1,12 +1,11 @@
 #!/usr/bin/env node
 // Starts zx on Node 20.6 or newer, and compiles a TypeScript file.
 // Lists the runbooks if the script is missing. Refuses options before a TypeScript file.
-// bin/zx is a link to this file: before 20.10, Node cannot start a module without a file extension.
+// bin/zx is a link to this file: before 20.10, Node cannot start a module without a file extension. npm packs no links.
 const { existsSync, readFileSync, statSync } = await import('node:fs')
 const { relative } = await import('node:path')
-const { fileURLToPath } = await import('node:url')
+const { MODULE_FOLDERS, PROJECT, ROOT: root } = await import('./locations.js')
 
-const root = fileURLToPath(new URL('..', import.meta.url))
 const packageIn = folder => JSON.parse(readFileSync(`${folder}/package.json`, 'utf8'))
 const stop = message => {
   console.error(message)
@@ -20,9 +19,9 @@ if (major < 20 || (major === 20 && minor < 6))
   )
 const { dependencies } = packageIn(root)
 for (const [name, version] of Object.entries(dependencies)) {
-  const folder = `${root}node_modules/${name}`
-  if (!existsSync(`${folder}/package.json`) || packageIn(folder).version !== version)
-    stop(`The npm package ${name} ${version} is not installed.\nRun this in ${root}:\nnpm ci`)
+  const folder = MODULE_FOLDERS.map(one => `${one}/${name}`).find(one => existsSync(`${one}/package.json`))
+  if (!folder || packageIn(folder).version !== version)
+    stop(`The npm package ${name} ${version} is not installed.\nRun this in ${PROJECT}:\nnpm ci`)
 }
 
 const { argv, main } = await import('zx/cli')

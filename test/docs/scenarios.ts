@@ -154,6 +154,10 @@ export const ROWS: Row[] = [
       'An [adopted or moved cluster](../../docs/coming-from.md#bring-the-cluster-to-the-production-setup) reaches the production setup, and is rebuilt from `hosts.yaml` and `secrets/`',
       '16-move, 17-adopt, docs',
     ],
+    10: [
+      'A team [installs the runbooks with npm](../../docs/team.md), from a tarball or a git URL, and writes its own runbook',
+      'all, docs',
+    ],
   }),
 ]
 

@@ -21,9 +21,10 @@ teardown_file() {
   lab_down
 }
 
-@test "all.ts creates a healthy cluster, and never opens a plaintext port" {
+@test "H10: all.ts from npm's tarball creates a healthy cluster, and never opens a plaintext port" {
+  "$ROOT/test/lab/install-package.sh" tarball "$BATS_TEST_TMPDIR/infra"
   start_watch
-  run -0 runbook all --yes
+  run -0 env -C "$BATS_TEST_TMPDIR/infra" npx zx runbooks/all.ts --hosts "$INVENTORY" --yes
   stop_watch
   [[ $output == *'MEMBER'*'ROLE'*'CERTIFICATE'*'BACKUP'* ]]
   [ "$(grep -cE '^ +etcd[123] .* (leader|follower) .* up ' <<<"$output")" = 3 ]

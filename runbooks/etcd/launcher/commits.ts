@@ -3,7 +3,7 @@ import { basename, dirname } from 'node:path'
 import type { Commit } from '../../../lib/output/events.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { runLocally } from '../../../lib/util/local.ts'
-import { CHECKOUT } from './checkout.ts'
+import { CHECKOUT, IS_PACKAGE } from './checkout.ts'
 
 /** Without the lock on the index, a run cannot make the operator's own git command fail. */
 const STATUS =
@@ -31,6 +31,7 @@ const PACKAGE = `${CHECKOUT}package.json`
 
 /** The commits of the runbooks and of an inventory file. All clusters of a run share the two calls of git. */
 export const commitsOf = memoize(inventory => ({
-  runbooks: commitOf(PACKAGE, ['package-lock.json', 'bin', 'lib', 'runbooks']),
+  // Around a package, git would find the team's repository.
+  runbooks: IS_PACKAGE ? undefined : commitOf(PACKAGE, ['package-lock.json', 'bin', 'lib', 'runbooks']),
   inventory: commitOf(inventory),
 }))

@@ -44,7 +44,7 @@ export function otherVirtualIps(config = ''): string[] {
 export function haproxyLosses(before: string, after: string): Loss[] {
   const kept = otherProxies(after)
   const instead = before.includes(MANAGED)
-    ? 'to keep that, copy its lines from haproxy.cfg to runbooks/templates/haproxy.cfg'
+    ? 'to keep that, copy its lines from haproxy.cfg to runbooks/templates/haproxy.cfg, in a fork of the runbooks'
     : 'leave loadBalancers out of the inventory, or list other machines. Clients can connect to the members directly'
   const items = otherProxies(before).filter(one => !kept.includes(one))
   return [{ effect: 'HAProxy will stop serving', items, instead }]
@@ -54,7 +54,7 @@ export function haproxyLosses(before: string, after: string): Loss[] {
 export function keepalivedLosses(before: string, after: string): Loss[] {
   const kept = [managedVirtualIp(after), ...otherVirtualIps(after)]
   const instead = before.includes(MANAGED)
-    ? 'to keep that, copy its lines from keepalived.conf to runbooks/templates/keepalived.conf'
+    ? 'to keep that, copy its lines from keepalived.conf to runbooks/templates/keepalived.conf, in a fork of the runbooks'
     : 'leave virtualAddress out of the inventory. Clients can list all load balancers'
   const items = otherVirtualIps(before).filter(one => !kept.includes(one))
   return [{ effect: 'keepalived will remove the address', items, instead }]

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
@@ -20,9 +20,21 @@ test('a missing or outdated package is refused with npm ci', () => {
   const clone = temporaryFolder()
   for (const file of ['bin', 'package.json'])
     cpSync(file, `${clone}/${file}`, { recursive: true, verbatimSymlinks: true })
-  const message = /^The npm package chalk .*\nRun this in .*:\nnpm ci\n$/
+  const message = /^The npm package @types\/minimist .*\nRun this in .*:\nnpm ci\n$/
   refuses([`${clone}/bin/zx`], message)
-  mkdirSync(`${clone}/node_modules/chalk`, { recursive: true })
-  writeFileSync(`${clone}/node_modules/chalk/package.json`, '{ "version": "1.0.0" }')
+  mkdirSync(`${clone}/node_modules/@types/minimist`, { recursive: true })
+  writeFileSync(`${clone}/node_modules/@types/minimist/package.json`, '{ "version": "1.0.0" }')
   refuses([`${clone}/bin/zx`], message)
+})
+
+test('a clone takes no package from a parent directory, and a package names its project', () => {
+  const [parent, project] = [temporaryFolder(), temporaryFolder()]
+  symlinkSync(realpathSync('node_modules'), `${parent}/node_modules`)
+  for (const [folder, named] of [
+    [`${parent}/clone`, `${parent}/clone`],
+    [`${project}/node_modules/etcd-runbooks`, project],
+  ]) {
+    for (const file of ['bin', 'package.json']) cpSync(file, `${folder}/${file}`, { recursive: true })
+    refuses([`${folder}/bin/zx.js`], new RegExp(`\nRun this in ${named}/:\nnpm ci\n$`))
+  }
 })
