@@ -48,6 +48,7 @@ import { cancelGiveUp, giveUp, remainingAfterLoss, resumeOrGiveUp } from './task
 import { SKIPPED_GUARDS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
+import { removeOldServers } from './tasks/09-restore/load-balancers.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import { endRestore } from './tasks/09-restore/next-steps.ts'
 import {
@@ -224,7 +225,8 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   const aside = await setAside(run, withOldData, { timestamp: marker.timestamp, kept: 'the snapshot' })
   const patroni = await patroniBefore(run)
 
-  // 3. Stop all members.
+  // 3. Stop all members. Those that are left out cannot be stopped, so HAProxy must not use them again.
+  const oldServers = await removeOldServers(run, marker.newCluster)
   await stopOldCluster(run, withOldData, marker, notReady)
 
   // 4. Exchange the directories.
@@ -239,7 +241,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   await testNewCluster(run, members, marker)
   await deleteElectionKeys(run, members, patroni)
   await enableMembers(run, unfinished)
-  await endRestore(run, members, marker, patroni, [withoutAccess])
+  await endRestore(run, members, marker, patroni, [withoutAccess, ...oldServers])
 }
 
 async function stopOldCluster(

@@ -5,10 +5,9 @@ import { inspect } from './state.ts'
 
 /** The members that the last restore has left out, unless a member list shows that they have joined since then. */
 export async function leftOutMembers(cluster: Cluster): Promise<Host[]> {
-  const [{ members }, records] = await Promise.all([
-    inspect(cluster),
-    onAll(reachable(cluster.members), lastRestore),
-  ])
-  const leftOut = reachable(members).flatMap((member, at) => leftOutBy(markerOf(member) ?? records[at]))
-  return members.filter(member => leftOut.includes(member.name) && !member.status && !listEntry(member))
+  const { members } = await inspect(cluster)
+  const outside = members.filter(member => !member.status && !listEntry(member))
+  if (!outside.length) return []
+  const markers = await onAll(reachable(members), member => markerOf(member) ?? lastRestore(member))
+  return outside.filter(({ name }) => markers.flatMap(leftOutBy).includes(name))
 }

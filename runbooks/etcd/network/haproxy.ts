@@ -3,9 +3,10 @@ import { isManaged, MANAGED } from '../../../lib/resources/files.ts'
 import { showLog } from '../../../lib/ssh/arguments.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { except, type Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
+import { leftOutMembers } from '../cluster/left-out.ts'
 import { balancerSsl, haproxyConfig, haproxySocket, haproxyUnit } from '../inventory/paths.ts'
 
 /** Whether the host has a managed haproxy.cfg. */
@@ -28,16 +29,26 @@ export const configuredStatsPort = async (host: Host): Promise<number | undefine
   return port ? Number(port) : undefined
 }
 
-/** The address of each member in haproxy.cfg, by name. The statistics have no addresses, and may be switched off. */
-export const configuredServers = async (host: Host): Promise<Map<string, string>> => {
-  // Other sections may have the servers of another program.
-  const config = (await host.text(haproxyConfig)) ?? ''
-  const [own = ''] = config
+/** The section `backend etcd`. Other sections may have the servers of another program. */
+const ownBackend = (config: string): string =>
+  config
     .split(/^backend etcd$/m)
     .at(-1)!
-    .split(/^[ \t]*(?:backend|listen|peers|ring)\s/m)
+    .split(/^[ \t]*(?:backend|listen|peers|ring)\s/m)[0]!
+
+/** The address of each member in haproxy.cfg, by name. The statistics have no addresses, and may be switched off. */
+export const configuredServers = async (host: Host): Promise<Map<string, string>> => {
+  const own = ownBackend((await host.text(haproxyConfig)) ?? '')
   const lines = own.matchAll(/^[ \t]*server +(\S+) +\[?(\S+?)\]?:\d+(?!\S)/gm)
   return new Map([...lines].map(([, name = '', address = '']) => [name, address]))
+}
+
+/** The text of haproxy.cfg without the lines of these members. */
+export const withoutServers = (config: string, names: string[]): string => {
+  const own = ownBackend(config)
+  const kept = own.replace(/^[ \t]*server +(\S+) .*\n?/gm, (line, name) => (names.includes(name) ? '' : line))
+  const start = config.lastIndexOf(own)
+  return config.slice(0, start) + kept + config.slice(start + own.length)
 }
 
 /**
@@ -75,7 +86,8 @@ export const backendsDown = async (host: Host) => {
     return notServing([...errors, `${haproxyUnit} does not stay up (${ActiveState})`].join('\n'))
   }
   const down = [...states].filter(([, state]) => state !== 'UP')
-  if (states.size && states.size - down.length <= host.cluster.members.length / 2)
+  const members = except(host.cluster.members, await leftOutMembers(host.cluster))
+  if (states.size && states.size - down.length <= members.length / 2)
     return notServing(down.map(([member, state]) => `${member}: ${state}`).join('\n'))
   return down
     .filter(([, state]) => state !== 'INI')

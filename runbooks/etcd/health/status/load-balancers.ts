@@ -86,7 +86,18 @@ export function* outdatedHaproxy(balancer: LoadBalancerReading, cluster: Cluster
   ]
   const outdated = (fault: string, advice: Advice = SET_UP) =>
     warn('balancer-outdated', `HAProxy on ${name} ${fault}`, advice)
-  if (differences.length) yield fail('balancer-members', `HAProxy on ${name} ${listed(differences)}`, next)
+  const leftOut = cluster.state.lists.length ? cluster.leftOut.filter(one => servers.has(one.name)) : []
+  if (leftOut.length)
+    yield fail(
+      'balancer-members',
+      `HAProxy on ${name} has ${names(leftOut)}, which the last restore left out`,
+      [
+        'if the old cluster comes back, clients write to two clusters. Update HAProxy:',
+        runbookCommand('07-haproxy', '--limit', name),
+      ],
+    )
+  else if (differences.length)
+    yield fail('balancer-members', `HAProxy on ${name} ${listed(differences)}`, next)
   else if (oldWorkers === 'stays') yield outdated('has an old worker, whose clients cannot fail over')
   else if (unloadedFiles.length) yield outdated(`has not loaded the current ${unloadedFiles.at(-1)}`)
   else if (hasOtherConfig)
