@@ -78,9 +78,15 @@ put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches
 }
 
 # A client that reconnects can get the same port again, but the socket has a new cookie.
+# The connection of etcd's HTTP gateway to its own member stays. A gateway's watch ends with the connection of its client.
+# An old Patroni repeats a request whose connection closes, but demotes PostgreSQL after an error from the gateway.
 client_sockets() { # PORT: prints the cookie and the remote address of each connection
+  own=$(ss -Htnp state established "( dport = :$1 )" | grep -F ",pid=$(systemctl show -p MainPID --value etcd.service)," | awk '{ print $3 }')
   sockets=$(ss -Htne state established "( sport = :$1 )") || return
-  printf %s "$sockets" | awk '{ match($0, /sk:[0-9a-f]+/); print substr($0, RSTART, RLENGTH), $4 }'
+  printf %s "$sockets" | OWN=$own awk '
+    BEGIN { split(ENVIRON["OWN"], all); for (at in all) is_own[all[at]] }
+    { address = $4; if (sub(/^\[::ffff:/, "", address)) sub(/\]/, "", address) }
+    !(address in is_own) { match($0, /sk:[0-9a-f]+/); print substr($0, RSTART, RLENGTH), $4 }'
 }
 
 # kube-apiserver has 60 connections to each member, and stalls if all of them need a TLS handshake at the same time.

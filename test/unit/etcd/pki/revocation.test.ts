@@ -73,6 +73,28 @@ test('client connections are closed in at most 50 batches, with a pause after ea
   }
 })
 
+test("the connection of etcd's gateway stays open, but not that of another program with the name etcd", async t => {
+  const box = sandbox(t)
+  const ports = [40000, 40001]
+  box.write(
+    'open',
+    ports.map(port => `0 0 [::ffff:127.0.0.1]:2379 [::ffff:127.0.0.1]:${port} sk:${port}\n`).join(''),
+  )
+  box.write(
+    'own',
+    ports
+      .map((port, at) => `0 0 127.0.0.1:${port} 127.0.0.1:2379 users:(("etcd",pid=${[7, 77][at]},fd=9))\n`)
+      .join(''),
+  )
+  box.stub('systemctl', 'echo 7')
+  box.stub(
+    'ss',
+    `cd ${box.directory}; case $1 in -K) echo "$*" >>log; sed -i /40001/d open ;; *p) cat own ;; *) cat open ;; esac`,
+  )
+  await box.run([call(['close_connections', box.at('marker'), '2379'])])
+  assert.deepEqual([box.read('log')!.match(/400\d+/g), box.read('marker')], [['40001'], 'closed\n'])
+})
+
 test('a connection that survives two tries needs a restart, but a new connection from the same port does not', async t => {
   for (const [kill, result] of [
     ['', 'restart\n'],
