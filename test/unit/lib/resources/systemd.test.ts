@@ -40,5 +40,6 @@ test('one that does not run, or is up, is never restarted by it', async t => {
 })
 
 test('a service that waits for an automatic restart starts immediately', async t => {
-  assert.equal(await after(t, 'activating', -60, 'auto-restart'), RENEWED)
+  for (const state of ['auto-restart', 'auto-restart-queued'])
+    assert.equal(await after(t, 'activating', -60, state), RENEWED)
 })

@@ -86,6 +86,7 @@ const healthy = call(['until_ok', 'it is healthy', 'etcdctl'])
 
 for (const [later, error] of [
   ['SubState=auto-restart NRestarts=2', /^bad cipher\netcd.service does not stay up/],
+  ['SubState=auto-restart-queued NRestarts=2', /does not stay up/],
   ['SubState=dead NRestarts=2', /does not stay up/],
   [`${RUNNING}=3`, /does not stay up/],
   [`${RUNNING}=2`, /timed out waiting until it is healthy/],
