@@ -33,6 +33,7 @@ import { reportDiagnosis } from './etcd/health/members.ts'
 import { minor, minorNumber, supports } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { metricsPortWithoutFirewall } from './etcd/network/firewall/firewall.ts'
+import { correctSettings } from './etcd/service/correct-settings.ts'
 import { wouldMoveMembers } from './etcd/service/pending-endpoints.ts'
 import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
 import { etcdService } from './etcd/service/restart.ts'
@@ -95,6 +96,7 @@ export default runbook(
   async run => {
     const { cluster, members, options, check, ensure, include, report } = run
 
+    if (!options.own.has('rehearse')) await correctSettings(run, members)
     const state = await inspect(cluster)
     await checkMembers(run, state)
     await check('Check that the settings fit the new version', state.members.map(incompatibleSetting))

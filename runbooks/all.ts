@@ -23,6 +23,7 @@ import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
 import { remindOfTargets } from './etcd/network/scrape-targets.ts'
 import { advertisedAddresses } from './etcd/pki/advertised.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
+import { correctSettings } from './etcd/service/correct-settings.ts'
 import {
   accessNotApplied,
   checkClientCertificates,
@@ -91,6 +92,8 @@ export default runbook(
     await include(unit)
     // With --new-cluster, 04-cluster asks about lost data.
     await include(options.own.has('new-cluster') ? partOf(datadir, createDataDirectories) : datadir)
+    // 05-pki can restart members too.
+    await correctSettings(run, run.members)
     // Certificates come before the first start, so no plaintext port ever opens.
     await include(partOf(pki, installCertificates))
     const oldAddresses = await addressesInUse(cluster)

@@ -101,6 +101,7 @@ const conflictsOn = async (member: Member) => {
   if (unmanaged) return [...hiddenLog, ...newOwners]
   const ignored = overrides.map(({ where, line, losing }) =>
     warning(`${name}: etcd ignores “${line}” in ${where}, because it has a configuration file`, {
+      kind: losing.length ? 'harmful-setting' : undefined,
       next: losing.length
         ? `remove that line: ${listed(losing)} can lose acknowledged writes`
         : 'move that setting to etcd.config in the inventory',

@@ -5,8 +5,8 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { asWord, isPath } from '../../../lib/steps/answers.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed } from '../../../lib/util/text.ts'
-import type { Flags, TlsPhase } from '../config/etcd-yaml.ts'
-import { commandOf, flagsOf, parseUnmanagedConfig, unitLines } from '../config/formats.ts'
+import type { TlsPhase } from '../config/etcd-yaml.ts'
+import { commandOf, unitLines } from '../config/formats.ts'
 import { dataLosingIn, dataLosses, type Harm, openings, otherDirectories } from '../config/harms.ts'
 import { STYLES } from '../config/styles.ts'
 import { configFile, dataDirectory, environmentFile, UNIT, unitFile } from '../inventory/paths.ts'
@@ -15,23 +15,15 @@ import { type Member, tlsPhaseFor } from './state.ts'
 
 // What the next start of etcd would do with the files on the host. They may have been edited by hand.
 
-/** The settings that etcd would read. Undefined if their file is missing or invalid. */
-export const nextSettings = ({ settings, settingsTexts, style }: Member): Flags | undefined => {
-  const text = settingsTexts[configFile]
-  if (style !== 'file' || text === undefined) return settings
-  const config = parseUnmanagedConfig(text)
-  return config && flagsOf(config)
-}
-
 /** The phase that the runbooks gave the member. A migration also advertises its http URLs, and an edit does not. */
 export const intendedPhase = (member: Member): TlsPhase =>
   member.tlsPhase === '2-peer-tls' && !member.settings?.['advertise-client-urls']?.includes('http:')
     ? 'tls'
-    : tlsPhaseFor(member, !Object.values(nextSettings(member) ?? {}).some(value => value.includes('https:')))
+    : tlsPhaseFor(member, !Object.values(member.settings ?? {}).some(value => value.includes('https:')))
 
 /** The harmful keys in the member's file with settings. */
 export const harmsOf = (member: Member): Harm[] => {
-  const settings = member.hasManagedUnit ? nextSettings(member) : undefined
+  const settings = member.hasManagedUnit ? member.settings : undefined
   if (!settings?.['name']) return []
   const input = { cluster: member.cluster, member, phase: intendedPhase(member) }
   return [...dataLosses(settings), ...otherDirectories(settings, input), ...openings(settings, input)]
@@ -40,7 +32,7 @@ export const harmsOf = (member: Member): Harm[] => {
 /** A directory that the settings name instead of the inventory's, unless it is known to have no data. */
 export const dataElsewhere = async (member: Member): Promise<string | undefined> => {
   const keys = harmsOf(member).map(({ key }) => key)
-  const settings = nextSettings(member) ?? {}
+  const settings = member.settings ?? {}
   // etcd's defaults. A relative path starts at the unit's working directory.
   const data = resolve(
     dataDirectory(member.cluster, member),
@@ -68,7 +60,7 @@ export const uncheckableFile = (member: Member): string | undefined => {
   const { path } = STYLES[member.style ?? 'file']
   const lines = foreignLines(member)
   if (lines.length) return `has ${listed(dataLosingIn(lines.join())) || 'settings of its own'} in ${unitFile}`
-  if ((member.hasData || member.isActive) && !nextSettings(member)?.['name'])
+  if ((member.hasData || member.isActive) && !member.settings?.['name'])
     return `has no valid settings in ${path}`
   const keys = harmsOf(member).map(({ key }) => key)
   if (keys.length && !member.settingsTexts[path]!.includes(MANAGED))
@@ -90,6 +82,8 @@ export const hasStaleUnit = async (member: Member): Promise<boolean> => {
   )
 }
 
+const UNCHECKED = 'its next start could fail, lose data or open a port'
+
 const byHand = (member: Member): string => {
   const edits = harmsOf(member).map(({ key, right }) =>
     right === undefined ? `remove ${key}` : `set ${key} to ${asWord(right)}`,
@@ -98,23 +92,26 @@ const byHand = (member: Member): string => {
   return `edit ${STYLES[member.style!].path} on ${member.name}: ${listed(edits)}${reload}`
 }
 
-/** 04-cluster refuses a cluster that has split, or that another runbook has left half done. */
+/** An edit by hand also works while members are down, have split, or are in the middle of another runbook. */
 const repairAdvice = (member: Member): Advice => {
   const { members, lists } = member.cluster
   const isWhole =
     lists.length < 2 &&
     lists.every(list => list.members.length === members.length) &&
-    members.every(one => !one.operationMarker)
-  return isWhole || !harmsOf(member).length
+    members.every(one => one.status && !one.operationMarker)
+  const keys = harmsOf(member).map(({ key }) => key)
+  // Other runbooks refuse a member whose data-dir differs.
+  return !keys.length || (isWhole && !keys.includes('data-dir'))
     ? runbookCommand('04-cluster', '--limit', member.name)
     : byHand(member)
 }
 
 /** The part of `harmfulSettings` that only the operator can repair: a drop-in, or data in another directory. */
-export const unrepairableSettings = async (member: Member): Promise<Problem | undefined> => {
+const unrepairableSettings = async (member: Member): Promise<Problem | undefined> => {
   if (!member.hasManagedUnit) return
   const [conflicts, elsewhere] = await Promise.all([conflictingSettings([member]), dataElsewhere(member)])
-  if (!elsewhere) return conflicts.find(({ level }) => level === 'fail')
+  if (!elsewhere || member.wouldChange(`file ${STYLES[member.style!].path}`))
+    return conflicts.find(({ level }) => level === 'fail')
   return refused(`The settings of ${member.name} name the data in ${elsewhere}, but the inventory does not`, {
     kind: 'harmful-setting',
     because: 'one of the two directories may be outdated',
@@ -122,6 +119,33 @@ export const unrepairableSettings = async (member: Member): Promise<Problem | un
       'if the inventory has a new etcd.dataBase or etcd.walBase, undo that edit.',
       `Otherwise stop etcd, and move the current data to the directory of the inventory. Then ${byHand(member)}`,
     ],
+  })
+}
+
+/** For runs without quorum, which cannot send the operator to 04-cluster. They correct single keys, and write missing files. */
+export const needsOperator = async (member: Member): Promise<Problem | undefined> => {
+  const unrepairable = await unrepairableSettings(member)
+  if (unrepairable || !member.hasManagedUnit) return unrepairable
+  const { name, cluster, settingsTexts } = member
+
+  const data = dataDirectory(cluster, member)
+  const writable = unitLines(settingsTexts[unitFile]!).filter(line => line.startsWith('ReadWritePaths='))
+  if (writable.length && !writable.some(line => line.split(/[= ]/).includes(data)))
+    return refused(`The unit of ${name} does not let etcd write to ${data}`, {
+      next: [
+        member.hasProcess && onHost(member, `systemctl stop ${UNIT}`),
+        runbookCommand('02-unit', '--limit', name),
+      ],
+    })
+
+  const lines = foreignLines(member)
+  const uncheckable = (lines.length || harmsOf(member).length) && uncheckableFile(member)
+  if (!uncheckable) return
+  const edit = lines.length ? `remove those settings from ${unitFile} on ${name}` : byHand(member)
+  return refused(`${name} ${uncheckable}`, {
+    because: UNCHECKED,
+    output: lines.join('\n') || undefined,
+    next: `${edit}. Then run the same command again`,
   })
 }
 
@@ -142,8 +166,7 @@ export const harmfulSettings = async (member: Member): Promise<Problem | undefin
     return refuse(`has ${listed(keys)} in ${path}`, `with these settings, etcd ${harms[0]!.effect}`)
   }
   const uncheckable = uncheckableFile(member)
-  if (uncheckable && ![path, unitFile].some(isRewritten))
-    return refuse(uncheckable, 'its next start could fail, lose data or open a port')
+  if (uncheckable && ![path, unitFile].some(isRewritten)) return refuse(uncheckable, UNCHECKED)
   if (isStale && !member.wouldChange(`unit ${UNIT}`))
     return refuse(
       `has a changed ${UNIT} that systemd has not loaded`,

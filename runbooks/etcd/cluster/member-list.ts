@@ -4,6 +4,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { linesOf } from '../../../lib/util/text.ts'
+import { peerScheme } from '../config/etcd-yaml.ts'
 import type { HostSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
 import type { ListedMember } from './etcdctl-json.ts'
@@ -129,6 +130,14 @@ export const endpointOption = ({ address, cluster }: Host): string =>
 export const hasNewPeerAddress = (member: Member): boolean => {
   const entry = listEntry(member)
   return entry !== undefined && !hasPeerEndpoint(peerEndpoint(member), entry)
+}
+
+/** The member list has a peer URL with http for a member that serves https, or the reverse. */
+export const hasOtherScheme = (member: Member): boolean => {
+  const { status, tlsPhase, hasUnverifiedChange, hasManagedUnit } = member
+  // An interrupted migration updates the URL when it resumes.
+  if (!status || !tlsPhase || !hasManagedUnit || hasUnverifiedChange) return false
+  return listEntry(member)?.peerUrls.some(url => !url.startsWith(`${peerScheme(tlsPhase)}:`)) === true
 }
 
 /** The client URLs of the other members. Only the member list has those of a move, and there is no list without quorum. */

@@ -26,7 +26,7 @@ export type UnmanagedProcess = {
 }
 
 /** The values in /proc have no quoting. */
-const variablesIn = (lines: string[]): Flags =>
+export const variablesIn = (lines: string[]): Flags =>
   Object.fromEntries(
     lines.flatMap(line => {
       const [, name, value = ''] = /^ETCD_(\w+)=(.*)$/.exec(line) ?? []

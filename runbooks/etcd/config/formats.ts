@@ -90,9 +90,11 @@ export const renderConfig = (input: SettingsInput, defaults?: string): string =>
     ),
   ].join('\n')
 
-/** Parses etcd.yaml. Undefined if the text is not a YAML mapping. */
+/** Parses etcd.yaml. As in etcd, the last of two equal keys applies. Undefined if the text is not a YAML mapping. */
 export const parseConfig = memoize((text): Readonly<Settings> | undefined => {
-  const value = attempt((): unknown => yaml().parse(text, { logLevel: 'error', maxAliasCount: 0 }))
+  const value = attempt((): unknown =>
+    yaml().parse(text, { logLevel: 'error', maxAliasCount: 0, uniqueKeys: false }),
+  )
   return value instanceof Object && !Array.isArray(value) ? (value as Settings) : undefined
 })
 

@@ -6,8 +6,8 @@ import { flagsOf } from './formats.ts'
 /** A harmful setting. `effect` follows “etcd”. `right` replaces the value. Without it, the key must go. */
 export type Harm = { key: string; effect: string; right?: string }
 
-/** Go's spellings of true (strconv.ParseBool). */
-export const isOn = (value = ''): boolean => /^(1|t|true)$/i.test(value)
+/** The spellings of true in a flag (Go, strconv.ParseBool) and in etcd's file (YAML 1.1). */
+export const isOn = (value = ''): boolean => /^(1|t|true|y|yes|on)$/i.test(value)
 
 const LOSES_DATA: Record<string, string> = {
   'force-new-cluster': 'removes all other members at each start, and loses the writes that it has missed',

@@ -143,6 +143,9 @@ export const firewallUnitFile = `/etc/systemd/system/${firewallUnit}`
 /** systemd recreates this link at every start of etcd, so its mtime is the start time. */
 export const startedLink = `/run/systemd/units/invocation:${UNIT}`
 
+/** The unit copies etcd.yaml here at each start. */
+export const loadedConfigFile = '/run/etcd-runbooks/loaded.yaml'
+
 /** Exists from a machine's turn in 18-reboot until the end of that run. */
 export const rebootMarker = `${stateDirectory}/reboot`
 /** Exists from when a machine leaves the cluster on purpose until it is added again. */

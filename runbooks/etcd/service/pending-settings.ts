@@ -1,6 +1,7 @@
 import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
+import { harmsOf } from '../cluster/harmful-settings.ts'
 import { UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { portIn } from '../cluster/pending-ports.ts'
 import { inspect, type Member, serving, tlsPhaseFor } from '../cluster/state.ts'
@@ -34,8 +35,10 @@ function settingsOf(member: Member): { now: Flags; wanted: Flags } {
 export function pendingSettings(member: Member, own?: RegExp): string[] {
   if (!member.status || !member.settings) return []
   const { now, wanted } = settingsOf(member)
+  // `correctSettings` undoes these without a restart.
+  const harmful = harmsOf(member).map(({ key }) => key)
   return Object.keys({ ...now, ...wanted }).filter(
-    key => now[key] !== wanted[key] && !BOOTSTRAP_ONLY.test(key) && !own?.test(key),
+    key => now[key] !== wanted[key] && !harmful.includes(key) && !BOOTSTRAP_ONLY.test(key) && !own?.test(key),
   )
 }
 

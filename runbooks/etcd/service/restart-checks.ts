@@ -10,6 +10,7 @@ import {
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
+import { harmfulSettings } from '../cluster/harmful-settings.ts'
 import { differentHistories, notCompared } from '../cluster/histories.ts'
 import { hasLeader } from '../cluster/liveness.ts'
 import { UPDATE_INVENTORY, unlistedMembers } from '../cluster/member-list.ts'
@@ -24,7 +25,7 @@ import { cannotStart } from './start-checks.ts'
 
 const STATUS = runbookCommand('status')
 
-/** The cluster needs this member, or the member would not start again. */
+/** The cluster needs this member, or the member would not start again as it should. */
 export const cannotRestart = (member: Member, allowDowntime = false): Promise<Problem | undefined> =>
   firstFailure(
     quorumWouldBeLost(member, allowDowntime),
@@ -33,6 +34,7 @@ export const cannotRestart = (member: Member, allowDowntime = false): Promise<Pr
     missingBinary(member),
     wouldNotStart(member),
     mustBeReplaced(member),
+    harmfulSettings(member),
   )
 
 /** Seconds. An election starts within two election timeouts, and a split vote repeats it (Raft paper, section 5.2). */

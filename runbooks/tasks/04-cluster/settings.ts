@@ -2,9 +2,10 @@ import { noFile } from '../../../lib/resources/files.ts'
 import { compare, type Resource, type ResourcesOf, scriptOf } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { uncheckableFile } from '../../etcd/cluster/harmful-settings.ts'
 import { lostSettingsFile } from '../../etcd/cluster/lost-settings.ts'
 import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
-import { inspectMember, type Member, tlsPhaseFor } from '../../etcd/cluster/state.ts'
+import { inspectMember, inspectMembers, type Member, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import type { TlsPhase } from '../../etcd/config/etcd-yaml.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
 import { packagedEtcd } from '../../etcd/install/packages.ts'
@@ -43,8 +44,12 @@ export const removalOfOtherStyles = (style: EtcdStyle) =>
   (['file', 'env'] as const).flatMap(other => (other === style ? [] : noFile(STYLES[other].path)))
 
 /** etcdctl and a rollback need the settings of a running member. Returns the members that must restart to verify them. */
-export async function rewriteDeletedSettings({ ensure }: Run, running: Host[], settings: ResourcesOf) {
-  const affected = await hostsWhere(running, host => inspectMember(host).then(lostSettingsFile))
+export async function rewriteUnusableSettings({ ensure }: Run, running: Host[], settings: ResourcesOf) {
+  const members = await inspectMembers(running)
+  const affected = await hostsWhere(running, async host => {
+    const member = members[running.indexOf(host)]!
+    return (await lostSettingsFile(member)) ?? uncheckableFile(member)
+  })
   await ensure('Write the deleted settings of running members', affected, settings)
   return affected
 }

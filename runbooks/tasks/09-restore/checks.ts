@@ -7,6 +7,7 @@ import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { closedDirectory } from '../../etcd/cluster/directories.ts'
 import { dataIsMountPoint } from '../../etcd/cluster/disk-space.ts'
+import { needsOperator } from '../../etcd/cluster/harmful-settings.ts'
 import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
 import { markerOf, type NewCluster } from '../../etcd/cluster/marker.ts'
 import { otherPort, USES } from '../../etcd/cluster/pending-ports.ts'
@@ -51,6 +52,7 @@ export const cannotRestore = async (run: RestoreRun) => {
     missingCertificates(members),
     toStart.map(wouldNotServe),
     conflictingSettings(toStart),
+    toStart.map(needsOperator),
     members.map(member =>
       uncoveredAddress(member, ['reissue it, then run the same command again:', installCertificates(member)]),
     ),

@@ -4,10 +4,12 @@ import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host
 import { sh } from '../../../lib/steps/script.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
+import { needsOperator } from '../../etcd/cluster/harmful-settings.ts'
 import { writeMarker } from '../../etcd/cluster/marker.ts'
-import { inspect, inspectMember, quorum } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers, quorum } from '../../etcd/cluster/state.ts'
 import { resumeCommand } from '../../etcd/cluster/unfinished-operation.ts'
 import { dataDirectory, operationMarker, UNIT, walFilesDirectory } from '../../etcd/inventory/paths.ts'
+import { correctSettings } from '../../etcd/service/correct-settings.ts'
 import { dataPaths, oldDataPath, RESUME_BACKUPS, stopMember } from '../../etcd/service/replace-data.ts'
 import { untilHealthy } from '../../etcd/service/restart.ts'
 import type { RestoreRun } from './options.ts'
@@ -38,7 +40,8 @@ export async function giveUp(run: RestoreRun): Promise<void> {
     )
 }
 
-async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: RestoreMarker) {
+async function rollBack(run: RestoreRun, marker: RestoreMarker) {
+  const { cluster, check, change, agree } = run
   const { newCluster, timestamp } = marker
   const options = {
     ...QUICK,
@@ -48,7 +51,11 @@ async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: R
   const members = reachable(cluster.members).filter(({ name }) => peersOf(newCluster).has(name))
   const marked = await hostsWhere(members, stageOf)
 
-  await check('Check that the restore can be given up', cannotGiveUp(members, marker))
+  await check(
+    'Check that the restore can be given up',
+    cannotGiveUp(members, marker),
+    (await inspectMembers(marked)).map(needsOperator),
+  )
   await agree(
     `The restored cluster has acknowledged no write. The data from before the restore comes back on ${names(marked)}. Give up the restore?`,
   )
@@ -83,6 +90,7 @@ async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: R
   }
   await change(`Keep the restored data as *.given-up-${timestamp}`, members, undo, QUICK)
 
+  await correctSettings(run, marked)
   // No wait for quorum: the previous cluster may be broken, and the marker files must not block another restore.
   // A member without data stays disabled, because it would bootstrap a new cluster.
   const start = (host: Host) => host.change(options)`

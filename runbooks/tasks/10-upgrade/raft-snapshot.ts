@@ -5,11 +5,11 @@ import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
-import { SETTINGS_PERMISSIONS } from '../../04-cluster.ts'
 import { type ClusterState, inspectMember, type Member, serving } from '../../etcd/cluster/state.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
 import { dataDirectory, startedLink } from '../../etcd/inventory/paths.ts'
 import { minor, supports } from '../../etcd/inventory/releases.ts'
+import { SETTINGS_PERMISSIONS } from '../../etcd/service/correct-settings.ts'
 
 /** A command that prints the raft snapshots written since the member started, and fails if there is none. */
 export const hasRaftSnapshot = (host: Host): Script =>

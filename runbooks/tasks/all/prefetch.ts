@@ -12,6 +12,7 @@ import { otherDirectories } from '../../etcd/backup/unlisted.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { backupsHang } from '../../etcd/cluster/disk-space.ts'
 import { hasBackupDirectory } from '../../etcd/cluster/mounts.ts'
+import { differenceFromFiles, readProcess } from '../../etcd/cluster/process.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
 import { needrestartOverride } from '../../etcd/config/needrestart.ts'
@@ -36,7 +37,12 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
   const { members, loadBalancers } = cluster
   await Promise.allSettled([
     ...hostsOf(cluster).flatMap(host => [readFiles(host), optionalSystemTrust(host), serialsOf(host)]),
-    ...members.flatMap(host => [etcdUser(host), backupsHang(host), compare(host, revokeSerials([]))]),
+    ...members.flatMap(host => [
+      etcdUser(host),
+      readProcess(host),
+      backupsHang(host),
+      compare(host, revokeSerials([])),
+    ]),
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host), dropInValues(host)]),
     ...loadBalancers.flatMap(host => [oldWorkers(host), unloadedFiles(host)]),
     ...hostsOf(cluster).map(host => needrestartOverride(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
@@ -52,6 +58,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
         ...members.flatMap(host => [backupsOn(host), hasBackupDirectory(host)]),
         findingsOn([...state.members, ...loadBalancers], { dryRun: true }),
         conflictingSettings(state.members),
+        ...state.members.map(differenceFromFiles),
         leader(state) && refusesWrites(state),
       ]),
     ),

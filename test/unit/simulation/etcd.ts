@@ -1,5 +1,6 @@
 import { running } from '../../../lib/resources/systemd.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { commandOf, readEnvironment } from '../../../runbooks/etcd/config/formats.ts'
 import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
 import { type Machine, put, type ShellFunctions } from './machine.ts'
@@ -8,6 +9,21 @@ export const QUOTA = 2e9
 
 /** The resource that starts etcd. */
 export const runningEtcd = running(paths.UNIT, sh`systemctl enable --now etcd.service`)
+
+const peerSchemeOn = ({ files }: Machine) =>
+  paths.settingsFiles.some(path => /listen.peer.urls\W+https/i.test(files.get(path)?.text ?? ''))
+    ? 'https'
+    : 'http'
+
+const processOn = ({ files }: Machine): string[] => {
+  const [config = '', environment = '', unit = ''] = paths.settingsFiles.map(path => files.get(path)?.text)
+  const variables = Object.entries(unit.includes('EnvironmentFile=') ? readEnvironment(environment) : {})
+  return [
+    ...commandOf(unit).map(word => `argument ${word}`),
+    ...variables.map(([flag, value]) => `variable ETCD_${flag.toUpperCase().replaceAll('-', '_')}=${value}`),
+    ...(unit.includes(paths.loadedConfigFile) ? config.split('\n') : []).map(line => `loaded ${line}`),
+  ]
+}
 
 /** etcd on simulated machines: quorum, the leader, and the size of the database. It holds no keys. */
 export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machine) => {
@@ -42,6 +58,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
     put(m, paths.walFilesDirectory(cluster, host), [], { type: 'directory' })
     put(m, paths.startedLink, [], { type: 'link', modified: 1 })
     m.loaded = m.files.get(paths.configFile)?.text
+    m.startedWith = processOn(m)
     m.version = /\/etcd\/([\d.]+)\/etcd /.exec(m.files.get(paths.unitFile)?.text ?? '')?.[1]
     m.runs = !m.loaded?.includes('nonsense')
   }
@@ -79,6 +96,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
   /** The output of a script that queries etcd. `self` is undefined on a machine without a member. */
   const output = (m: Machine, script: string, self?: HostSpec): string | undefined => {
     if (script.startsWith('client_keys')) return 'complete'
+    if (script.startsWith('running_etcd')) return m.runs ? m.startedWith?.join('\n') : ''
     if (script.startsWith('auth_state') && m.runs) return 'off'
     if (script === 'etcdctl_error' && m.files.get(paths.pair('client').certificate)?.text === '')
       return 'Error: tls: failed to find any PEM data in certificate input'
@@ -93,7 +111,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
       members: cluster.members.map(host => ({
         ID: idOf(host),
         name: host.name,
-        peerURLs: [of(host).peerUrl ?? `http://${host.peerAddress}:2380`],
+        peerURLs: [of(host).peerUrl ?? `${peerSchemeOn(of(host))}://${host.peerAddress}:2380`],
         clientURLs: [`http://${host.address}:2379`],
       })),
     })

@@ -20,6 +20,8 @@ export type Machine = {
   whileDown?: Record<string, string>
   /** The etcd.yaml that etcd was started with. */
   loaded?: string
+  /** What `running_etcd` prints: the arguments, variables and settings of etcd's last start. */
+  startedWith?: string[]
   /** The texts of the files at HAProxy's last start or reload. */
   inHaproxy?: [path: string, text?: string][]
   /** The version of the binary that etcd was started with. */

@@ -5,7 +5,9 @@ import type { Run } from '../../../../lib/steps/run.ts'
 import { parentDirectory } from '../../../../runbooks/03-datadir.ts'
 import { copyServiceResources } from '../../../../runbooks/etcd/backup/restic/service.ts'
 import { brokenClients } from '../../../../runbooks/etcd/clients/local-clients.ts'
+import { conflictingSettings } from '../../../../runbooks/etcd/cluster/conflicting-settings.ts'
 import { isAheadOf } from '../../../../runbooks/etcd/cluster/data-comparison.ts'
+import { hasStaleUnit } from '../../../../runbooks/etcd/cluster/harmful-settings.ts'
 import { differentHistories } from '../../../../runbooks/etcd/cluster/histories.ts'
 import { uncoveredAddress } from '../../../../runbooks/etcd/cluster/identity.ts'
 import { lostCertificate } from '../../../../runbooks/etcd/cluster/lost-settings.ts'
@@ -61,6 +63,8 @@ const withOldVersion = (member: Member, version = '3.5.33') =>
   like(member, { status: { ...member.status, version } })
 
 export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalancers): unknown[] => [
+  hasStaleUnit(like(member, { service: { NeedDaemonReload: 'yes' } })),
+  conflictingSettings([like(member, { output: async () => '== /a.conf\nEnvironmentFile=/srv/own' })]),
   isAsPackaged(member, '/etc/haproxy/haproxy.cfg', 'haproxy'),
   directory('/srv/private')(member),
   parentDirectory('/srv/shared')(member),

@@ -23,6 +23,7 @@ export const SAMPLES: Record<string, string> = {
   'output connected': '10.0.9.1:40000',
   program_sockets: '10.0.0.11:40000',
   probe_ports: '10.0.0.12/2380 filtered',
+  probe_etcd: 'port 10.0.0.11:2379 485454502f312e3020323030,16\nfsyncs 0',
   probe_commit: 'memberID:1 alarm:NOSPACE',
   'alarm list': 'memberID:1 alarm:NOSPACE',
   stored_peer_url: 'https://10.0.0.11:2380',
