@@ -245,6 +245,7 @@ async function replaceMembers(run: Run, hosts: Host[]) {
   await confirmSetAside(run, except(hosts, resuming), {
     question: await effectsOf(hosts, revoked.length > 0),
   })
+  await updatePeerUrls({ ...run, members: except(run.members, hosts) })
   await retireLostCertificates(run, hosts, revoked)
 
   // 2. Stop etcd and rename the data. The stop of a leader can cause an election, so the check waits.

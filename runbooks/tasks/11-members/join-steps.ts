@@ -10,10 +10,12 @@ import { REPLACING } from '../../etcd/cluster/unfinished-operation.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { undrain } from '../../etcd/network/drain.ts'
+import { correctSettings } from '../../etcd/service/correct-settings.ts'
 import { removeEntry } from '../../etcd/service/remove-entry.ts'
 import { disableMember, enableMember, stopMember } from '../../etcd/service/replace-data.ts'
 import { untilHealthy, untilReady } from '../../etcd/service/restart.ts'
 import { setAside } from '../../etcd/service/set-aside.ts'
+import { couldNotJoin } from './admission.ts'
 import {
   cannotJoin,
   confirmJoins,
@@ -66,6 +68,7 @@ export async function joinCluster(run: Run, host: Host) {
   if (!done.added) await addLearner(run, host, peer)
   // With other settings, an empty member would bootstrap a new cluster.
   if (!done.joined) await run.ensure(`Write the join settings of ${host.name}`, [host], joiningSettings)
+  else if (!done.started) await correctSettings(run, [host])
   if (!done.started) await startLearner(run, host)
   if (!done.promoted) await promoteLearner(run, host, peer)
 }
@@ -102,7 +105,10 @@ async function addLearner({ cluster, members, change }: Run, host: Host, peer: H
   }
 
   const add = async () => {
-    for (const entry of await replacedEntries(host, members))
+    const entries = await replacedEntries(host, members)
+    const obstacle = async () => couldNotJoin(await inspectMember(host), await joiningMembers(members))
+    if (entries.length && !cluster.isPlan()) await stopIf(waitFor(cluster, obstacle))
+    for (const entry of entries)
       await removeEntry(peer, entry, { planned: await joiningMembers(members), onFailure })
     await peer.change(onFailure)`
       retry_unless 'Peer URLs already exists' ${etcdctl} member add ${name} --peer-urls=${url} --learner

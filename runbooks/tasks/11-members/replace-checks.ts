@@ -31,6 +31,7 @@ import { refusedEtcdctl } from '../../etcd/health/etcdctl-faults.ts'
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 import { GUARDS } from '../../etcd/launcher/guards.ts'
 import { harmOfStop } from '../../etcd/service/stop-harm.ts'
+import { wouldNotBeAdmitted } from './admission.ts'
 import { checkCapacity } from './checks.ts'
 import { servingPeers } from './joining.ts'
 import { nameOrId } from './leaving.ts'
@@ -94,6 +95,7 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
       MACHINE_GUARDS.map(guard => GUARDS[guard].check({ ...run, hosts, members: hosts })),
       members.map(otherEtcdProcess),
       conflictingSettings(members),
+      members.map(member => wouldNotBeAdmitted(member, hosts)),
     ),
   )
   await checkCapacity(run, await hostsWhere(members, async member => !(await canResumeJoin(member))))

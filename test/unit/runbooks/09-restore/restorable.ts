@@ -232,11 +232,13 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
         ].join('\n')
       : 'none'
 
-  // Only a restore sees the placeholders of `furnish` as valid certificates. Other runbooks would need their CA in pki/.
+  // Only a restore and a join see the placeholders of `furnish` as valid certificates. Other runbooks would need their CA in pki/.
   let isRestore = false
   const tlsAnswer = (host: HostSpec, query: string): unknown => {
     const isPlaceholder = machineOf(host)?.files.get(paths.pair('server').certificate)?.text === 'x'
-    return isRestore && isPlaceholder ? TLS_ANSWERS[query] : undefined
+    return isPlaceholder && (isRestore || markerOf(host)?.includes('exchanged'))
+      ? TLS_ANSWERS[query]
+      : undefined
   }
 
   const w = simulate(demo, {
