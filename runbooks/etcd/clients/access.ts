@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { sync } from '../../../lib/resources/local-files.ts'
+import { groupBy } from '../../../lib/util/functions.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
@@ -17,6 +18,8 @@ export type ClientFolder = {
   ca: string
   certificate: string
   key: string
+  /** The paths of its replaced folders, the oldest first. After a write, get the folders again. */
+  previous: () => string[]
 }
 
 /** The last arguments of `etcdctl role grant-permission`. */
@@ -48,9 +51,15 @@ export const describeAccess = ({ all, read, write }: Access): string => {
 const accessDirectory = ({ pki }: ClusterSpec) => join(pki.directory, 'access')
 
 /** The folder of each client, in pki/<cluster>/access. */
-export const clientFolders = (cluster: ClusterSpec): ClientFolder[] =>
-  Object.entries(cluster.access ?? {}).map(([user, access]) => {
-    const path = join(accessDirectory(cluster), user)
+export const clientFolders = (cluster: ClusterSpec): ClientFolder[] => {
+  const directory = accessDirectory(cluster)
+  let byOwner: Map<string, string[]> | undefined
+  const previous = (user: string) => {
+    byOwner ??= groupBy(foldersIn(directory).sort(), ownerOf)
+    return (byOwner.get(user) ?? []).flatMap(name => (name === user ? [] : join(directory, name)))
+  }
+  return Object.entries(cluster.access ?? {}).map(([user, access]) => {
+    const path = join(directory, user)
     return {
       user,
       access,
@@ -59,8 +68,10 @@ export const clientFolders = (cluster: ClusterSpec): ClientFolder[] =>
       ca: join(path, 'ca.crt'),
       certificate: join(path, `${user}.crt`),
       key: join(path, `${user}.key`),
+      previous: () => previous(user),
     }
   })
+}
 
 /** Leaves out unfinished folders, whose names start with a dot. */
 const foldersIn = (directory: string): string[] =>
@@ -71,16 +82,9 @@ const foldersIn = (directory: string): string[] =>
 /** A replaced folder also counts, because its certificate is still valid. */
 const ownerOf = (folder: string): string => folder.replace(/\.before-\w+$/, '')
 
-/** The paths of the client's replaced folders, the oldest first. */
-export const previousFolders = ({ user, path }: ClientFolder): string[] =>
-  foldersIn(dirname(path))
-    .filter(name => name !== user && ownerOf(name) === user)
-    .sort()
-    .map(name => join(dirname(path), name))
-
 /** The paths of the folders that the client may use: the last that was handed out, and all later folders. */
 export const versionsInUse = (folder: ClientFolder): string[] => {
-  const all = [...previousFolders(folder), folder.path]
+  const all = [...folder.previous(), folder.path]
   const last = all.findLastIndex(path => existsSync(join(path, HANDED_OUT)))
   return all.slice(Math.max(0, last))
 }

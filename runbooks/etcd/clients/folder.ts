@@ -2,6 +2,7 @@ import { chmodSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs
 import { basename, dirname, join, relative } from 'node:path'
 import { failed, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { backupPath, isPrivate, sync, textOf, writeOnce } from '../../../lib/resources/local-files.ts'
+import type { Loss } from '../../../lib/steps/losses.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
@@ -24,7 +25,7 @@ import { prepareCertificates } from '../pki/prepare.ts'
 import { clientSpec, gatewayClientSpec, needOfClient } from '../pki/profiles.ts'
 import { clientPair, type Pair } from '../pki/provided.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
-import { type ClientFolder, clientFolders, previousFolders, usesGateway } from './access.ts'
+import { type ClientFolder, clientFolders, usesGateway } from './access.ts'
 import { configurationFiles } from './configuration.ts'
 import { wrongNamespace } from './namespace.ts'
 import { newPassword, passwordOf } from './passwords.ts'
@@ -68,7 +69,7 @@ export const prepareClients = async (
       ],
     })
   const pairs = clientFolders(cluster).flatMap(folder => providedClientPair(cluster, folder) ?? [])
-  const revoked = revokedLocally(cluster)
+  const revoked = new Set(revokedLocally(cluster))
   for (const { file, key } of pairs) {
     if (key && isLocked(key.text))
       throw usage(`${key.shown} is locked with a passphrase`, {
@@ -78,7 +79,7 @@ export const prepareClients = async (
           command`openssl pkey -in ${key.path} -out unlocked.key && chmod 600 unlocked.key`,
         ],
       })
-    if (revoked.includes(file.certificates[0]?.serialNumber ?? ''))
+    if (revoked.has(file.certificates[0]?.serialNumber ?? ''))
       throw usage(`${file.shown} is revoked`, {
         state:
           'this run revoked nothing. If you have just copied the certificate, the members still accept it',
@@ -117,11 +118,20 @@ export const checkNamespaces = (run: Run, folders: ClientFolder[]): Promise<void
       .map(folder => wrongNamespace(run, folder)),
   )
 
-/** A step that creates, renews or repairs a client's folder. There is no step if the folder is up to date. */
-export const ensureClientFolder = async (run: Run, folder: ClientFolder) => {
+/** A step for each folder that must be created, renewed or repaired. */
+export const ensureClientFolders = async (run: Run, folders: ClientFolder[]) => {
+  const { cluster, options } = run
+  const changes = folderChanges(cluster, folders)
+  try {
+    for (const change of changes) await writeFolder(run, change)
+  } finally {
+    // This records the new certificates, so they can be revoked even if their folders are deleted.
+    if (changes.length && !options.dryRun) writeLocalRecord(cluster, localRecord(cluster))
+  }
+}
+
+const writeFolder = async (run: Run, { folder, ...change }: FolderChange) => {
   const { cluster, losses, changeLocally } = run
-  const change = folderChange(cluster, folder)
-  if (!change) return
   const problem = await wrongNamespace(run, folder)
   if (problem) throw problem
   const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
@@ -133,13 +143,25 @@ export const ensureClientFolder = async (run: Run, folder: ClientFolder) => {
   })
 }
 
-/** Why a folder must be written, and the function that writes it. Undefined if the folder is up to date. */
-export const folderChange = (cluster: ClusterSpec, folder: ClientFolder) => {
+/** Why a folder must be written, and the function that writes it. */
+type FolderChange = { folder: ClientFolder; how: string; work: () => Promise<void>; losses?: Loss[] }
+
+/** Leaves out the folders that are up to date. */
+export const folderChanges = (cluster: ClusterSpec, folders: ClientFolder[]): FolderChange[] => {
+  const revoked = folders.length ? revokedLocally(cluster) : []
+  return folders.flatMap(folder => folderChange(cluster, folder, revoked) ?? [])
+}
+
+const folderChange = (
+  cluster: ClusterSpec,
+  folder: ClientFolder,
+  revoked: string[],
+): FolderChange | undefined => {
   const given = providedClientPair(cluster, folder)
   const specOf = usesGateway(folder.access) ? gatewayClientSpec : clientSpec
   const source = given
     ? providedPair(given)
-    : issuedPair(cluster, 'client', specOf(cluster, folder.user), { revoked: revokedLocally(cluster) })
+    : issuedPair(cluster, 'client', specOf(cluster, folder.user), { revoked })
   const texts = textsOf(cluster, folder)
   const write = (how: string, keep?: KeyPair) => {
     const work = async () => {
@@ -149,10 +171,8 @@ export const folderChange = (cluster: ClusterSpec, folder: ClientFolder) => {
         [folder.certificate]: certificate,
         [folder.key]: revealKey(key),
       })
-      // This records the new certificate, so it can be revoked even if its folder is deleted.
-      writeLocalRecord(cluster, localRecord(cluster))
     }
-    return { how, work, losses: source.losses?.(textOf(folder.certificate)) }
+    return { folder, how, work, losses: source.losses?.(textOf(folder.certificate)) }
   }
 
   const reason = source.why(textOf(folder.certificate))
@@ -179,7 +199,7 @@ const UNREPORTED = '.unreported'
 
 /** The paths of the replaced folders with that marker file. The client probably has the first. */
 export const unreportedVersions = (folder: ClientFolder): string[] =>
-  previousFolders(folder).filter(path => existsSync(join(path, UNREPORTED)))
+  folder.previous().filter(path => existsSync(join(path, UNREPORTED)))
 
 /** Removes the marker files. */
 export const markReported = (folder: ClientFolder): void => {

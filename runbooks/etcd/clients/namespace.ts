@@ -6,7 +6,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { listedFew } from '../../../lib/util/text.ts'
 import { inspect } from '../cluster/state.ts'
 import type { Access } from '../inventory/cluster.ts'
-import { type ClientFolder, clientFolders, previousFolders } from './access.ts'
+import type { ClientFolder } from './access.ts'
 import { findPrefixes, memberToSearch } from './search.ts'
 
 // A folder sets the namespace of Patroni, and the prefix of APISIX. With a wrong value, the program starts without its keys.
@@ -47,7 +47,7 @@ export const accessLine = (program: Program, prefix: string, name?: string): str
 
 /** The value that the folder has now. A killed run can leave only the previous folder. */
 const writtenNamespace = (folder: ClientFolder, program: Program): string | undefined =>
-  [folder.path, ...previousFolders(folder).reverse()]
+  [folder.path, ...folder.previous().reverse()]
     .map(path => textOf(join(path, PROGRAMS[program].file)) ?? '')
     .map(text => /^ *(?:namespace|prefix): ["']?([\w./-]+)/m.exec(text)?.[1]?.replace(/\/?$/, '/'))
     .find(Boolean)
@@ -71,9 +71,8 @@ export const wrongNamespace = async (run: Run, folder: ClientFolder): Promise<Pr
 
   const state = `the folder of ${user} was not written`
   const left = prefixes.filter(prefix => !hasKeys && namespacesOf(program, prefix).includes(written ?? ''))
-  const unlisted = prefixes.filter(
-    prefix => !clientFolders(cluster).some(other => leadsTo(other.access, program, prefix)),
-  )
+  const listed = new Set(Object.values(cluster.access ?? {}).map(other => other[program]))
+  const unlisted = prefixes.filter(prefix => !namespacesOf(program, prefix).some(one => listed.has(one)))
   const used = left.length ? left : unlisted
   const lines = (name?: string): Advice =>
     [...new Set(used.map(prefix => accessLine(program, prefix, name)))].slice(0, MAX_LINES).map(paste)

@@ -2,13 +2,15 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed, refused } from '../../../lib/errors/problem.ts'
+import { sha256 } from '../../../lib/resources/files.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import { disableSudoLog } from '../../../lib/ssh/sudo.ts'
 import type { Host } from '../../../lib/steps/host.ts'
+import { inParts } from '../../../lib/steps/parts.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
-import { Secret } from '../../../lib/util/secret.ts'
+import { bytesOf, Secret } from '../../../lib/util/secret.ts'
 import { decodeText } from '../../../lib/util/typed-text.ts'
-import { type ClientFolder, previousFolders, roleOf, usesGateway } from './access.ts'
+import { type ClientFolder, clientFolders, roleOf, usesGateway } from './access.ts'
 import { readUsersAndRoles } from './users.ts'
 
 // Clients of the HTTP gateway log in with a password. The file `password` in their folder is its only source.
@@ -19,7 +21,7 @@ export const newPassword = (): Secret => new Secret(randomBytes(24).toString('he
 /** Undefined if the client has no password yet. @throws Problem exit 5 if the password has whitespace */
 export const passwordOf = (folder: ClientFolder): Secret | undefined => {
   // A killed run can leave only the previous folder.
-  const file = join((!existsSync(folder.path) && previousFolders(folder).at(-1)) || folder.path, 'password')
+  const file = join((!existsSync(folder.path) && folder.previous().at(-1)) || folder.path, 'password')
   const password = existsSync(file) && decodeText(readFileSync(file), file).trim()
   if (!password) return
   if (!/\s/.test(password)) return new Secret(password)
@@ -57,18 +59,45 @@ export const resetPassword = (folder: ClientFolder): Script => sh`
   ${addUser(folder)}
   etcdctl user grant-role ${folder.user} ${roleOf(folder.user, folder.access)}`
 
-const loginError = async (member: Host, user: string, password: Secret | string): Promise<string> =>
-  (await member.$`login_error ${user} ${upload(password)}`).stdout
-
-/** Whether etcd rejects the login. Always false while authentication is off: etcd then checks no password. */
-export const isPasswordRejected = async (member: Host, folder: ClientFolder): Promise<boolean> =>
-  /authentication failed|no password user/.test(
-    await loginError(member, folder.user, passwordOf(folder) ?? 'unknown'),
+/** A login is slow on purpose, so it is cached like a fact. */
+const loginError = (member: Host, user: string, password: Secret | string): Promise<string> =>
+  member.cluster.facts.derive(
+    `login ${member.name} ${user} ${sha256(bytesOf(password))}`,
+    async () => (await member.$`login_error ${user} ${upload(password)}`).stdout,
   )
 
-/** False only if etcd reports that the user has no password. It does so only while authentication is on. */
-export const mayHavePassword = async (member: Host, user: string): Promise<boolean> =>
-  !(await member.output(sh`login_error ${user}`))?.includes('no password user')
+/** Those of `items` whose login passes `test`. */
+const filterByLogin = async <Item>(member: Host, items: Item[], test: (item: Item) => Promise<boolean>) => {
+  const found = await inParts(member.cluster, ['tested', 'logins'], items, part =>
+    Promise.all(part.map(test)),
+  )
+  const passes = found.flat()
+  return items.filter((_, at) => passes[at])
+}
+
+/** The users of the HTTP gateway whose password etcd rejects. None while authentication is off: etcd then checks no password. */
+export const withRejectedPassword = async (member: Host): Promise<Set<string>> => {
+  const folders = clientFolders(member.cluster).filter(({ access }) => usesGateway(access))
+  if (!folders.length) return new Set()
+  const { users } = await readUsersAndRoles(member)
+  const rejected = await filterByLogin(
+    member,
+    folders.filter(({ user }) => users.has(user)),
+    async folder =>
+      /authentication failed|no password user/.test(
+        await loginError(member, folder.user, passwordOf(folder) ?? 'unknown'),
+      ),
+  )
+  return new Set(rejected.map(({ user }) => user))
+}
+
+/** Leaves out a user only if etcd reports that it has no password. It does so only while authentication is on. */
+export const withPossiblePassword = (member: Host, users: string[]): Promise<string[]> =>
+  filterByLogin(
+    member,
+    users,
+    async user => !(await member.output(sh`login_error ${user}`))?.includes('no password user'),
+  )
 
 /** etcd cannot show that a password is random. So an empty role with this name records it, also in each snapshot. */
 export const discardedPasswordRole = (user: string): string => `${user}:password-discarded`
@@ -76,23 +105,23 @@ export const discardedPasswordRole = (user: string): string => `${user}:password
 /** Those of `names` that may have a password which the runbooks have not discarded. Ask only while authentication is on. */
 export const withUnknownPassword = async (member: Host, names: string[]): Promise<string[]> => {
   const managed = names.filter(name => !member.cluster.unmanagedUsers.includes(name))
-  const [{ users, roles }, ...found] = await Promise.all([
+  const [{ users, roles }, found] = await Promise.all([
     readUsersAndRoles(member),
-    ...managed.map(name => mayHavePassword(member, name)),
+    withPossiblePassword(member, managed),
   ])
-  return managed.filter((name, at) => found[at] && users.has(name) && !roles.has(discardedPasswordRole(name)))
+  return found.filter(name => users.has(name) && !roles.has(discardedPasswordRole(name)))
 }
 
 /** Whether the folder has had another password. That password may be known to a former operator. */
 export const hasChangedPassword = (folder: ClientFolder): boolean => {
-  const texts = [...previousFolders(folder), folder.path].map(path => textOf(join(path, 'password'))?.trim())
+  const texts = [...folder.previous(), folder.path].map(path => textOf(join(path, 'password'))?.trim())
   return texts.length > 1 && texts.some(text => text !== texts.at(-1))
 }
 
 /** The last password of a client that now logs in with its certificate. */
 export const formerPassword = (folder: ClientFolder): Secret | undefined => {
   if (usesGateway(folder.access)) return
-  const path = [...previousFolders(folder), folder.path].findLast(path => existsSync(join(path, 'password')))
+  const path = [...folder.previous(), folder.path].findLast(path => existsSync(join(path, 'password')))
   return path === undefined ? undefined : passwordOf({ ...folder, path })
 }
 

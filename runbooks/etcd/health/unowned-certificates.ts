@@ -1,6 +1,6 @@
 import { gather } from '../../../lib/steps/facts.ts'
 import { except, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
-import { attempt } from '../../../lib/util/functions.ts'
+import { attempt, groupBy } from '../../../lib/util/functions.ts'
 import { clientNames } from '../clients/access.ts'
 import { listEntry } from '../cluster/member-list.ts'
 import { type ClusterState, serving } from '../cluster/state.ts'
@@ -72,8 +72,9 @@ export const unownedCertificates = async (
   const away = mayReturn(state, gone)
   const isProvided = CA_KINDS.some(kind => hasProvidedCertificates(state, kind))
 
+  const clients = new Set(clientNames(state))
   const hasOwner = ({ kind, name, serial }: Recorded): boolean => {
-    if (kind === 'client') return clientNames(state).includes(name)
+    if (kind === 'client') return clients.has(name)
     if (away.includes(name) || (kind === 'member' && !state.lists.length)) return true
     // A load balancer keeps its certificate when it gets another name.
     const mayBeRenamed = kind === 'load-balancer' && !isProvided
@@ -83,7 +84,10 @@ export const unownedCertificates = async (
     )
   }
 
-  const files = usedPairs(state).map(({ file }) => file)
+  const files = groupBy(
+    usedPairs(state).map(({ file }) => file),
+    ({ certificates }) => certificates[0]?.serialNumber,
+  )
   // An unreachable host cannot show which of its certificates it uses.
   const unseen = hostsOf(state).flatMap(({ name, unreachable }) => (unreachable ? name : []))
   const earlier = new Set(
@@ -91,12 +95,15 @@ export const unownedCertificates = async (
       ({ kind, name }) => kind === 'client' || !unseen.includes(name),
     ),
   )
-  const current = record.filter(
-    one => !one.isRetired && !earlier.has(one) && (one.kind === 'client' || away.includes(one.name)),
+  const current = groupBy(
+    record.filter(
+      one => !one.isRetired && !earlier.has(one) && (one.kind === 'client' || away.includes(one.name)),
+    ),
+    ({ serial }) => serial,
   )
   const useOf = ({ kind, serial }: Recorded): string | undefined => {
-    const copies = files.filter(({ certificates }) => certificates[0]?.serialNumber === serial)
-    if (copies.length) return [...new Set(copies.map(({ shown }) => shown))].join(', ')
+    const copies = files.get(serial)
+    if (copies) return [...new Set(copies.map(({ shown }) => shown))].join(', ')
     for (const { host, installed } of machines) {
       // The run replaces a pair that it retires.
       if (retired.includes(serial) && gone.some(({ name }) => name === host.name)) continue
@@ -107,7 +114,7 @@ export const unownedCertificates = async (
       )
       if (use) return `the ${use} certificate of ${host.name}`
     }
-    const other = current.find(one => one.serial === serial && (one.kind === 'client' || kind !== 'client'))
+    const other = current.get(serial)?.find(one => one.kind === 'client' || kind !== 'client')
     return other && hasOwner(other) ? `a certificate of ${other.name}` : undefined
   }
 
@@ -116,21 +123,23 @@ export const unownedCertificates = async (
   const signedByHand = (attempt(() => clientCertificates(state, REVOKED)) ?? [])
     .filter(({ serial }) => !known.has(serial))
     .map(({ path, serial }): Recorded => ({ kind: 'client', name: path, serial, isRetired: true }))
+  const refusedBy = crls.map(serials => new Set(serials))
   const unowned = [...record, ...mergeRecords(unknownHere), ...signedByHand]
     .filter(one => one.isRetired || retired.includes(one.serial) || earlier.has(one) || !hasOwner(one))
     .map(one => ({
       ...one,
       isEarlier: earlier.has(one) && !retired.includes(one.serial) && hasOwner(one),
-      isAccepted: crls.length ? crls.some(crl => !crl.includes(one.serial)) : !one.isRetired,
+      isAccepted: crls.length ? refusedBy.some(crl => !crl.has(one.serial)) : !one.isRetired,
       usedAs: useOf(one),
     }))
     // Without pki.from, hosts share no certificate. So the record has only another name for the same machine.
     .filter(({ usedAs, isRetired, isEarlier }) => (isProvided && !isEarlier) || isRetired || !usedAs)
 
   // A certificate that was never seen on a host counts once its machine is gone. So a killed renewal causes no revocation.
-  const seen = (attempt(() => localRecord(state)) ?? []).filter(({ isUnconfirmed }) => !isUnconfirmed)
-  const wasInstalled = (one: Recorded) =>
-    !one.isUnconfirmed || seen.some(({ serial }) => serial === one.serial)
+  const seen = new Set(
+    attempt(() => localRecord(state))?.flatMap(one => (one.isUnconfirmed ? [] : one.serial)),
+  )
+  const wasInstalled = (one: Recorded) => !one.isUnconfirmed || seen.has(one.serial)
   const replaced = unowned.filter(one => wasInstalled(one) && one.isAccepted && !one.usedAs)
   const remaining = except(hostsOf(state), replaced).map(({ name }) => name)
   return unowned.filter(one => one.isRetired || wasInstalled(one) || !remaining.includes(one.name))

@@ -246,7 +246,8 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
   const state = await inspect(cluster)
   const unread: Problem[] = []
   const unknown = (error: unknown) => {
-    if (!(error instanceof Problem) || error.exit === EXIT.unreachable) throw error
+    if (!(error instanceof Problem) || error.exit === EXIT.unreachable || error.exit === EXIT.interrupted)
+      throw error
     unread.push(new Problem(error.exit, error.message, { ...error.details, kind: 'credentials-unknown' }))
     return undefined
   }
@@ -264,8 +265,8 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     openToCompany(state),
   ])
   const accepted = certificates.filter(one => one.isAccepted && isRevocable(one))
-  const wasClient = (user: string) =>
-    certificates.some(({ kind, name }) => kind === 'client' && name === user)
+  const formerClients = new Set(certificates.flatMap(({ kind, name }) => (kind === 'client' ? name : [])))
+  const wasClient = (user: string) => formerClients.has(user)
   return [
     restored,
     open,

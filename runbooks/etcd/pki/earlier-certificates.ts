@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { attempt } from '../../../lib/util/functions.ts'
+import { attempt, groupBy } from '../../../lib/util/functions.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { clientCertificates, type Recorded } from './local-record.ts'
 
@@ -31,10 +31,12 @@ export const earlierCertificates = (
   }
 
   const ownerOf = ({ kind, name }: Recorded) => `${kind} ${name}`
-  const revocations = new Map<string, Recorded[]>()
-  for (const one of record)
-    if (copied.has(one.serial) || (one.kind === 'client' && one.isRetired && issued.has(one.serial)))
-      revocations.set(ownerOf(one), [...(revocations.get(ownerOf(one)) ?? []), one])
+  const revocations = groupBy(
+    record.filter(
+      one => copied.has(one.serial) || (one.kind === 'client' && one.isRetired && issued.has(one.serial)),
+    ),
+    ownerOf,
+  )
   return record.filter(
     one =>
       !one.isRetired &&

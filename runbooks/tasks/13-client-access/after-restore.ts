@@ -1,13 +1,14 @@
 import { warning } from '../../../lib/errors/problem.ts'
 import { noFile } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
+import { inParts } from '../../../lib/steps/parts.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
 import {
   discardedPasswordRole,
-  mayHavePassword,
   newPassword,
+  withPossiblePassword,
   withUnknownPassword,
 } from '../../etcd/clients/passwords.ts'
 import {
@@ -33,9 +34,7 @@ export async function usersWithOldPassword(member: Host, isRestored: boolean): P
   const names = [...new Set([...admins, ...clients])].filter(
     name => users.has(name) && !cluster.unmanagedUsers.includes(name),
   )
-  if (!isRestored) return withUnknownPassword(member, names)
-  const found = await Promise.all(names.map(name => mayHavePassword(member, name)))
-  return names.filter((_, at) => found[at])
+  return (isRestored ? withPossiblePassword : withUnknownPassword)(member, names)
 }
 
 /** etcd cannot remove a password, and does not delete root. So these users get random passwords, which are not stored. */
@@ -45,10 +44,13 @@ export async function discardPasswords({ change }: Run, member: Host, users: str
   const discard = (name: string) => sh`
     etcdctl user passwd --interactive=false -- ${name} <"$SESSION"/${upload(newPassword())}
     ${roles.has(discardedPasswordRole(name)) ? [] : sh`etcdctl role add ${discardedPasswordRole(name)}`}`
-  await change(
-    'Replace the old passwords with random passwords',
-    [member],
-    () => member.change`${users.map(discard)}`,
+  await change('Replace the old passwords with random passwords', [member], () =>
+    inParts(
+      member.cluster,
+      ['replaced', 'passwords'],
+      users,
+      async part => member.change`${part.map(discard)}`,
+    ),
   )
 }
 

@@ -1,8 +1,9 @@
 import { NO_CHANGE, paste, refused } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { listed } from '../../../lib/util/text.ts'
+import { listed, listedFew } from '../../../lib/util/text.ts'
 import { certificatesOf, clientFolders, moveToRevoked, removedClients } from '../../etcd/clients/access.ts'
+import { MOST_USERS } from '../../etcd/clients/users.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import {
   isRevocable,
@@ -61,7 +62,7 @@ async function retireRemovedClients(run: Run, unowned: UnownedCertificate[]): Pr
   )
   await check('Check that no other owner has these certificates', shared ? stillInUse(shared) : false)
 
-  const owners = listed(removed)
+  const owners = listedFew(removed, MOST_USERS)
   const question = `The certificates of ${owners} stop working permanently. Revoke them?`
   if (!(await confirmRemoval(run, { owners, question, runbook: '13-client-access' }))) return []
   await changeLocally(`Revoke the certificates of ${owners}`, () => moveToRevoked(cluster, removed))
@@ -83,7 +84,7 @@ function stillInUse({ name, usedAs }: UnownedCertificate) {
 }
 
 function accessIsMissing(clients: string[]) {
-  return refused(`Removing access from the inventory would lock out ${listed(clients)}`, {
+  return refused(`Removing access from the inventory would lock out ${listedFew(clients, MOST_USERS)}`, {
     because: 'removed clients are revoked permanently, and authentication is not switched off',
     state: NO_CHANGE,
     next: [

@@ -1,7 +1,9 @@
 import { failed, type Problems, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
+import { inParts } from '../../../lib/steps/parts.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
 import { isAuthEnabled } from '../../etcd/clients/users.ts'
 import { endWatches, markOpenWatches } from '../../etcd/service/revoke.ts'
@@ -14,9 +16,8 @@ export async function switchOn(run: Run, member: Host, notReady: () => Problems)
   await change('Switch authentication on', [member], async () => {
     // A question may have been open for hours.
     await recheck(cluster, () => [missingUsers(member), notReady()])
-    await member.change`
-      ${await recreateUsers(member)}
-      etcdctl auth enable`
+    const commands = [...(await recreateUsers(member)), sh`etcdctl auth enable`]
+    await inParts(cluster, ['made', 'changes'], commands, async part => member.change`${part}`)
     await recheck(cluster, async () => !(await isAuthEnabled(member)) && authUnknown(member))
   })
   await endWatches(run)

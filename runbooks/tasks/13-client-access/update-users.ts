@@ -5,10 +5,10 @@ import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/client
 import {
   formerPassword,
   hasChangedPassword,
-  isPasswordRejected,
   passwordWouldBeLogged,
+  withRejectedPassword,
 } from '../../etcd/clients/passwords.ts'
-import { fitsCommandLine, isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
+import { fitsCommandLine, isAuthEnabled } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { endWatches } from '../../etcd/service/revoke.ts'
 import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
@@ -48,11 +48,12 @@ export async function updateUsers(
   const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
   if (withPassword.length || withOldPassword.length || clientFolders(cluster).some(formerPassword))
     await check('Check that sudo logs no password', passwordWouldBeLogged(member))
-  const replaced = isRestored ? [] : await withAnotherPassword(member, withPassword)
+  const rejected = isRestored ? undefined : await withRejectedPassword(member)
+  const replaced = withPassword.filter(({ user }) => rejected?.has(user))
   if (!isRestored && !options.own.has('clients-updated'))
     await check(
       'Check that no password is replaced',
-      withPassword.map(folder => replaced.includes(folder) && wouldReplacePassword(folder)),
+      withPassword.map(folder => rejected?.has(folder.user) && wouldReplacePassword(folder)),
     )
 
   const losses = [
@@ -67,14 +68,6 @@ export async function updateUsers(
   if (!options.dryRun) await report(replaced.map(folder => needsPassword(cluster, folder)))
   await discardPasswords(run, member, withOldPassword)
   if (losses.length) await endWatches(run)
-}
-
-async function withAnotherPassword(member: Host, folders: ClientFolder[]) {
-  const { users } = await readUsersAndRoles(member)
-  const rejected = await Promise.all(
-    folders.map(one => users.has(one.user) && isPasswordRejected(member, one)),
-  )
-  return folders.filter((_, at) => rejected[at])
 }
 
 /** An edit of the file leaves no trace. So the advice to keep the current password comes last, and has a condition. */

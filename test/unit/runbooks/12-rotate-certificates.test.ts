@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import pki from '../../../runbooks/05-pki.ts'
 import rotate from '../../../runbooks/12-rotate-certificates.ts'
 import { clientFolders } from '../../../runbooks/etcd/clients/access.ts'
-import { ensureClientFolder } from '../../../runbooks/etcd/clients/folder.ts'
+import { ensureClientFolders } from '../../../runbooks/etcd/clients/folder.ts'
 import { clientCaFile, pair, peerCaFile, startedLink } from '../../../runbooks/etcd/inventory/paths.ts'
 import { ensureCa, oldCas } from '../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { certificatesIn } from '../../../runbooks/etcd/pki/certificate.ts'
@@ -29,7 +29,7 @@ test('without options, every certificate is reissued once and nothing restarts',
 
 test('--ca warns that it keeps the CA of an unfinished rotation', async () => {
   const { w } = await runningCluster()
-  await w.run(run => ensureClientFolder(run, clientFolders({ ...run.cluster, access: CLIENTS })[0]!))
+  await w.run(run => ensureClientFolders(run, clientFolders({ ...run.cluster, access: CLIENTS }).slice(0, 1)))
   const warnings = () => JSON.stringify(w.events.splice(0).filter(({ event }) => event === 'warning'))
   await w.run(rotate, ['--ca', 'client'])
   assert.doesNotMatch(warnings(), /no new/)
@@ -92,7 +92,7 @@ test('the old client CA stays until the operator confirms that the clients were 
   const { w } = await runningCluster({
     output: (_, script) => (script.startsWith('connected') ? '10.0.0.99:1\n[::ffff:10.0.0.98]:2' : undefined),
   })
-  await w.run(run => ensureClientFolder(run, clientFolders({ ...run.cluster, access: CLIENTS })[0]!))
+  await w.run(run => ensureClientFolders(run, clientFolders({ ...run.cluster, access: CLIENTS }).slice(0, 1)))
   const clients = 'pg-main, 10.0.0.99 and 10.0.0.98'
   const refusal = { exit: 5, message: `Removing the old client CA may cut off ${clients}` }
   await assert.rejects(w.run(rotate, ['--ca', '--finish']), refusal)

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { parseOptions } from '../../../../lib/cli/options.ts'
 import clientAccess from '../../../../runbooks/13-client-access.ts'
 import { clientFolders, moveToRevoked } from '../../../../runbooks/etcd/clients/access.ts'
-import { ensureClientFolder, prepareClients } from '../../../../runbooks/etcd/clients/folder.ts'
+import { ensureClientFolders, prepareClients } from '../../../../runbooks/etcd/clients/folder.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { certificatesIn, inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
@@ -33,8 +33,8 @@ const update = async (
   w = simulate({ ...cluster, etcd, haproxy, backup, authentication: true }),
 ): Promise<string[]> => {
   w.events.length = 0
-  await w.run(run => ensureClientFolder(run, folder))
-  assert.equal(await w.run(run => ensureClientFolder(run, folder)), 0)
+  await w.run(run => ensureClientFolders(run, [folder]))
+  assert.equal(await w.run(run => ensureClientFolders(run, [folder])), 0)
   return w.events.flatMap(event => (event.event === 'step-end' ? event.changes.map(({ how }) => how) : []))
 }
 const serial = (cluster: ClusterSpec) =>
@@ -160,10 +160,11 @@ test('The password survives a renewal and a kill, and its files are made private
   const { w, demo } = await runningCluster()
   const folder = folderOf(demo, 'pg-main')
   const password = () => readFileSync(join(folder.path, 'password'), 'utf8')
-  await update(demo, folder, w)
+  const again = () => update(demo, folderOf(demo, 'pg-main'), w)
+  await again()
   const first = password()
   rmSync(join(folder.path, 'password'))
-  assert.deepEqual(await update(demo, folder, w), ['it gets a new password'])
+  assert.deepEqual(await again(), ['it gets a new password'])
   const second = password()
   assert.notEqual(second, first)
   for (const damage of [
@@ -172,11 +173,11 @@ test('The password survives a renewal and a kill, and its files are made private
     () => renameSync(folder.path, `${folder.path}.before-29990101T000000000Z`),
   ]) {
     damage()
-    assert.equal((await update(demo, folder, w)).length, 1)
+    assert.equal((await again()).length, 1)
     assert.equal(password(), second)
   }
   writeFileSync(join(folder.path, 'password'), 'two words')
-  await assert.rejects(update(demo, folder, w), { message: /has a space/ })
+  await assert.rejects(again(), { message: /has a space/ })
 })
 
 test(

@@ -8,7 +8,7 @@ import pki from '../../../../runbooks/05-pki.ts'
 import tls from '../../../../runbooks/06-tls.ts'
 import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
-import { ensureClientFolder } from '../../../../runbooks/etcd/clients/folder.ts'
+import { ensureClientFolders } from '../../../../runbooks/etcd/clients/folder.ts'
 import { updateClientCredentials } from '../../../../runbooks/etcd/clients/update-folders.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
@@ -20,9 +20,7 @@ import { DAY } from '../pki/fixtures.ts'
 import { emptyCluster, runningCluster } from '../pki/running-cluster.ts'
 import { CLIENTS } from './programs.ts'
 
-const writeFolders = async (run: Run) => {
-  for (const folder of clientFolders(run.cluster)) await ensureClientFolder(run, folder)
-}
+const writeFolders = (run: Run) => ensureClientFolders(run, clientFolders(run.cluster))
 
 const withFolders = async (loadBalancer = false) => {
   const site = await runningCluster({ loadBalancer })

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import pki from '../../../../runbooks/05-pki.ts'
 import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
-import { folderChange } from '../../../../runbooks/etcd/clients/folder.ts'
+import { folderChanges } from '../../../../runbooks/etcd/clients/folder.ts'
 import {
   expiringCertificates,
   readCertificates,
@@ -233,7 +233,7 @@ describe('a company CA', needs('openssl'), () => {
     const withFolder = async (appended: string) => {
       const demo = provided(appended, 'root', ACCESS)
       demo.pki.directory = directory
-      await folderChange(demo, clientFolders(demo)[0]!)?.work()
+      await folderChanges(demo, clientFolders(demo))[0]?.work()
       return [...expiringClients(demo, new Date())].map(({ kind, message }) => `${kind}: ${message}`).join()
     }
     assert.match(await withFolder('urgent'), /^client-certificate: .* 3 days with the CA “Acme etcd”$/)

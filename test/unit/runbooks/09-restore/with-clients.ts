@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
-import { folderChange } from '../../../../runbooks/etcd/clients/folder.ts'
+import { folderChanges } from '../../../../runbooks/etcd/clients/folder.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { CA_KINDS, caPaths } from '../../../../runbooks/etcd/pki/ca.ts'
 import { revealKey } from '../../../../runbooks/etcd/pki/keys.ts'
@@ -57,6 +57,6 @@ export const withClients = async (
     writeFileSync(certificate, ca.certificate)
     writeFileSync(key, revealKey(ca.key), { mode: 0o600 })
   }
-  for (const folder of clientFolders(w.cluster)) await folderChange(w.cluster, folder)!.work()
+  for (const { work } of folderChanges(w.cluster, clientFolders(w.cluster))) await work()
   return Object.assign(w, users, { deleted, passwordOf })
 }

@@ -1,0 +1,110 @@
+import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { test } from 'node:test'
+import { interrupted } from '../../../../lib/errors/problem.ts'
+import pki from '../../../../runbooks/05-pki.ts'
+import rotate from '../../../../runbooks/12-rotate-certificates.ts'
+import access from '../../../../runbooks/13-client-access.ts'
+import all from '../../../../runbooks/all.ts'
+import { recordFile } from '../../../../runbooks/etcd/pki/local-record.ts'
+import { simulatedUsers } from '../../etcd/clients/site.ts'
+import { findingsOf } from '../guards/fixture.ts'
+import { emptyHosts, type Secured } from '../promises/fixture.ts'
+
+// These tests count work, because time depends on the machine.
+
+/** Every third client logs in with a password. */
+const clients = (prefix: string, length: number) =>
+  Object.fromEntries(
+    Array.from({ length }, (_, n) => [
+      `${prefix}-${n}`,
+      { all: false, read: [], write: [`/${n}/`], httpGateway: n % 3 === 0 },
+    ]),
+  )
+
+const newCluster = async () => {
+  const { etcd, hooks } = simulatedUsers(client =>
+    fs.readFileSync(`${w.demo.pki.directory}/access/${client}/password`, 'utf8'),
+  )
+  const w: Secured = emptyHosts([], hooks)
+  await w.run(all)
+  return { w, etcd }
+}
+
+/** The files and directory entries that `work` reads in pki/, and the most users that one script names. */
+const measure = async (w: Secured, work: () => Promise<unknown>) => {
+  const { readFileSync, readdirSync } = fs
+  const counts = { reads: 0, usersInScript: 0 }
+  const counting =
+    (read: (...words: never[]) => unknown) =>
+    (...words: never[]) => {
+      const result = read(...words)
+      if (String(words[0]).startsWith(w.demo.pki.directory))
+        counts.reads += Array.isArray(result) ? result.length : 1
+      return result
+    }
+  const countUsers = (script: string) => {
+    counts.usersInScript = Math.max(counts.usersInScript, new Set(script.match(/\b(old|new)-\d+/g)).size)
+    return false
+  }
+  w.failReads((_, script) => countUsers(script))
+  w.onRequest((_, { text }) => void countUsers(text))
+  Object.assign(fs, { readFileSync: counting(readFileSync), readdirSync: counting(readdirSync) })
+  syncBuiltinESMExports()
+  try {
+    await work()
+  } finally {
+    Object.assign(fs, { readFileSync, readdirSync })
+    syncBuiltinESMExports()
+  }
+  return counts
+}
+
+const lifeOfClients = async (size: number) => {
+  const { w, etcd } = await newCluster()
+  const apply = (names: string) => () => {
+    w.demo.access = clients(names, size)
+    return w.run(access)
+  }
+  const renew = () => {
+    for (const name of Object.keys(w.demo.access!))
+      fs.rmSync(`${w.demo.pki.directory}/access/${name}/${name}.key`)
+    return w.run(all)
+  }
+  const idle = (runbook: typeof all) => async () => assert.equal(await w.run(runbook), 0)
+  const work = {
+    add: await measure(w, apply('old')),
+    replace: await measure(w, apply('new')),
+    renew: await measure(w, renew),
+    access: await measure(w, idle(access)),
+    all: await measure(w, idle(all)),
+    pki: await measure(w, idle(pki)),
+    status: await measure(w, () => findingsOf(w)),
+    rotate: await measure(w, () => w.run(rotate)),
+  }
+  assert.deepEqual([etcd.on, [...etcd.users.keys()]], [true, ['root', ...Object.keys(w.demo.access!)]])
+  return Object.entries(work)
+}
+
+test('ten times the clients and old certificates cause at most ten times the reads, and no longer scripts', async () => {
+  const [few, many] = [await lifeOfClients(3), await lifeOfClients(30)]
+  for (const [at, [name, { reads, usersInScript }]] of many.entries()) {
+    const limit = 10 * few[at]![1].reads
+    assert.ok(reads > 0 && reads <= limit, `${name}: ${reads} reads, but the limit is ${limit}`)
+    assert.ok(usersInScript <= 25, `${name}: a script has ${usersInScript} users`)
+  }
+})
+
+test('Ctrl-C between two folders keeps their certificates recorded, and the same command adds the rest', async () => {
+  const { w, etcd } = await newCluster()
+  w.demo.access = clients('new', 4)
+  const ctrlC = (after: string) => {
+    if (after.includes('folder of new-1')) throw interrupted('Stopped')
+  }
+  await assert.rejects(w.run(access, [], w.demo, ctrlC), { exit: 130 })
+  const recorded = recordFile(w.demo).flatMap(({ kind, name }) => (kind === 'client' ? name : []))
+  assert.deepEqual(recorded, ['new-0', 'new-1'])
+  await w.run(access)
+  assert.deepEqual([etcd.on, etcd.users.size], [true, 5])
+})
