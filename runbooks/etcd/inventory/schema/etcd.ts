@@ -91,7 +91,7 @@ export const etcd = section({
       certificate: { about: 'Client certificate.', type: localPath },
       key: { about: 'Its private key.', type: localPath },
     }),
-    example: { ca: 'registry-ca.crt', certificate: 'registry.crt', key: 'registry.key' },
+    example: { ca: 'registry-ca.crt', certificate: 'registry.crt', key: 'secrets/registry.key' },
   },
   clientPort: {
     about: 'Port for clients. A change needs all.ts --allow-downtime.',
