@@ -1,7 +1,7 @@
 import { type Advice, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { prefixLeak } from '../inventory/prefix-leak.ts'
-import { compareVersions, DEFAULT_VERSION, minor, supports } from '../inventory/releases.ts'
+import { compareVersions, DEFAULT_VERSION, minor } from '../inventory/releases.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
 
 /** The newest running version of each minor version, in ascending order. */
@@ -81,9 +81,5 @@ export const leakingMembers = (state: ClusterState, hasAuth = state.authenticati
     .map(({ status }) => prefixLeak(state, status!.version))
     .find(Boolean)
   if (!leak || !hasAuth || isKnown) return
-  return warning(leak, {
-    next: supports(state.etcd.version, 'privatePrefixes')
-      ? runbookCommand('10-upgrade')
-      : `upgrade to etcd ${DEFAULT_VERSION}: see docs/runbooks/10-upgrade.md`,
-  })
+  return warning(leak, { next: `upgrade to etcd ${minor(DEFAULT_VERSION)}: see docs/runbooks/10-upgrade.md` })
 }

@@ -147,4 +147,10 @@ test('each run and status warn while a member lets a client read outside of its 
   for (const name of ALL) w.answers[`${name} output auth_state`] = 'on'
   for (const inventory of [byDefault, { ...w.demo, access, authentication: false }])
     assert.match((await findingsOf(w, inventory)).join(), leak)
+
+  // 10-upgrade refuses while a member is down.
+  stop(w, ['etcd3'])
+  const findings = (await findingsOf(w, byDefault)).join()
+  assert.match(findings, leak)
+  assert.doesNotMatch(findings, /10-upgrade\.ts/)
 })
