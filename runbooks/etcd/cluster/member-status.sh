@@ -36,6 +36,12 @@ metrics() { # PORT SED_SCRIPT
   etcd_listens "$1" && http_get 5 127.0.0.1 "$1" /metrics sed -n "$2"
 }
 
+# A member that receives a snapshot has its old database and its new database open.
+deleted_database() { # PID: prints the path of the open file, if the process has only a deleted database
+  find "/proc/$1/fd" -lname '*/snap/db*' -printf '%p %l\n' 2>/dev/null |
+    awk '/db$/ { exists = 1 } /db .deleted.$/ { open = $1 } END { if (exists || !open) exit 1; print open }'
+}
+
 # If the inventory has a new metrics port, etcd still listens on the port in its settings.
 member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader. Prints `timeout` if the metrics take too long
   page=$(metrics "$1" "$STATUS") || case $? in
@@ -43,6 +49,7 @@ member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader. Pr
     *) page=$(metrics "$(loaded_settings | sed -nE 's/.*listen[-_]metrics[-_]urls[=: "]+[^ ]*:([0-9]+).*/\1/Ip' | tail -n 1)" "$STATUS") || return ;;
   esac
   printf '%s\n' "$page"
+  [ "$page" = timeout ] || ! deleted_database "$(systemctl show -p MainPID --value etcd.service)" >/dev/null || echo 'databaseDeleted 1'
   shift
   case $page in *'isLeader 1'*) "$@" || : ;; esac
 }

@@ -55,6 +55,10 @@ const askStatus = (host: Host, etcdctl: string[]) =>
 export const reportsNoLeader = async (host: Host): Promise<boolean> =>
   linesAfter(await readMetrics(host), 'hasLeader ')[0] === '0'
 
+/** Whether the running etcd has a deleted database open. Another file can have its name. */
+export const usesDeletedDatabase = async (host: Host): Promise<boolean> =>
+  linesAfter(await readMetrics(host), 'databaseDeleted ').length > 0
+
 /** The IDs of a member and of its connected peers. Undefined unless it reports that it has no leader. */
 export const linksWithoutLeader = async (host: Host) => {
   const page = await readMetrics(host)

@@ -40,9 +40,13 @@ export const checkCapacity = async (
   )
 }
 
+/** Only etcd has the size of a deleted database. */
+const databaseSize = async (host: Host) =>
+  (await databaseFileSize(host)) || ((await inspectMember(host)).status?.size ?? 0)
+
 /** The largest snapshot that these survivors can produce. */
 export const expectedFrom = async (survivors: Host[]): Promise<Expected> => ({
-  size: Math.max(0, ...(await onAll(survivors, databaseFileSize))),
+  size: Math.max(0, ...(await onAll(survivors, databaseSize))),
   survivors,
 })
 

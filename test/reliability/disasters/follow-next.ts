@@ -41,7 +41,7 @@ const afterRunbook = ({ next }: Fault): Advice => {
   const lines = adviceLines(next)
   const [sentence, ...rest] = lines.slice(lines.findIndex(line => 'runbook' in line) + 1)
   const otherChoice = rest.findIndex(line => adviceText(line).startsWith('To keep '))
-  const isNextStep = /^(then |If it hangs or fails)/.test(adviceText(sentence))
+  const isNextStep = adviceText(sentence).startsWith('then ')
   return isNextStep && (otherChoice < 0 ? rest : rest.slice(0, otherChoice))
 }
 

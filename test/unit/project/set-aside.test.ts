@@ -39,6 +39,7 @@ test('no other shell function renames data', () => {
   assert.deepEqual(filesWith(/\b(mv|rename_data) /, /\.sh$/), [
     'runbooks/etcd/install/install.sh', // binaries
     'runbooks/etcd/service/replace-data.sh',
+    'runbooks/tasks/09-restore/deleted-database.sh', // the copy of an open database
     'runbooks/tasks/09-restore/restore.sh',
     'runbooks/tasks/17-adopt/adopt.sh', // data that stays in use
     'runbooks/tasks/19-remove/removal.sh', // replaced files

@@ -2,8 +2,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runbookCommand } from '../../../../lib/errors/problem.ts'
 import { command } from '../../../../lib/util/quote.ts'
-import type { Member } from '../../../../runbooks/etcd/cluster/state.ts'
-import { saveAndRestore } from '../../../../runbooks/etcd/health/data.ts'
 import { followNext } from '../../../reliability/disasters/follow-next.ts'
 import {
   type Disaster,
@@ -123,15 +121,3 @@ for (const [sentence, error, expected] of [
     })
     assert.deepEqual(commands, expected)
   })
-
-test('after the backup of a member without a data directory, the operator restores it', async () => {
-  const next = saveAndRestore({ name: 'etcd1' } as Member)
-  const findings = [{ level: 'fail', kind: 'member-down', message: 'etcd1 cannot restart', next } as const]
-  const commands = await followNext({
-    status: async () => findings.splice(0),
-    run: async () => undefined,
-    repair: async () => undefined,
-    state: () => '',
-  })
-  assert.deepEqual(commands, ['08-backup --now --limit etcd1', '09-restore --snapshot latest'])
-})

@@ -71,6 +71,11 @@ export const dataFunctions: More['functions'] = {
   },
   remove_staging: (m, [staging = '']) =>
     has(m, `${staging}/data`) ? 'it was not put into its place' : remove(m, staging),
+  copy_open_database: () => {},
+  write_open_database: (m, [data]) => {
+    for (const path of ['member', 'member/snap/db'])
+      if (!has(m, `${data}/${path}`)) m.files.set(`${data}/${path}`, entry())
+  },
   close_connections: (m, [note = '']) => void m.files.set(note, { ...entry('closed'), modified: 1 }),
   switch_in: (m, [from = '', to = '']) => rename(m, from, to),
 }

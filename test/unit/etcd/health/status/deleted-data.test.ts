@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { MANAGED } from '../../../../../lib/resources/files.ts'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
-import { config, DOWN, demo, type Hosts, type Overrides, statusWith } from './fixture.ts'
+import { answerer, config, DOWN, demo, type Hosts, type Overrides, statusWith } from './fixture.ts'
 
 /** The data directory of a member is gone, and its etcd still runs. */
 const deleted = (at: number): Overrides => {
@@ -39,14 +39,11 @@ test('if the quorum needs that member, no finding advises 11-members, which woul
   for (const advice of all) assert.match(advice, /^(?!.*11-members).*--from-survivor --keep etcd2$/s)
 })
 
-test('if no member has its data, none is stopped before a backup', async () => {
+test('if no member has its data, the advice restores from the open files', async () => {
   const all = await adviceWith({ etcd1: deleted(0), etcd2: deleted(1), etcd3: lost(2) })
   assert.equal(all.length, 3)
   for (const advice of all)
-    assert.match(
-      advice,
-      /save the keys now.*08-backup.ts --now --limit etcd1\nIf it hangs.*do not stop etcd/s,
-    )
+    assert.match(advice, /^(?!.*08-backup).*do not stop etcd.*--from-survivor --keep etcd1,etcd2$/s)
 })
 
 for (const [part, files] of Object.entries<Overrides['files']>({
@@ -65,10 +62,16 @@ test('a member that commits nothing is not restored in the place of a majority w
     etcd2: deleted(1),
     etcd3: { outputs: { probe_commit: 'stalled' } },
   })
-  assert.match(all[0]!, /^save the keys now.*--limit etcd1\n/s)
+  assert.match(all[0]!, /--from-survivor --keep etcd1,etcd2$/)
 })
 
 test('the keys of a majority without files are saved before a stopped member is repaired', async () => {
   const [first] = await adviceWith({ etcd1: DOWN, etcd2: deleted(1), etcd3: deleted(2) })
-  assert.match(first!, /^save the keys now/)
+  assert.match(first!, /^do not stop etcd.*--keep etcd2,etcd3$/s)
+})
+
+test('a member is not healthy if only its process shows that the database is deleted', async () => {
+  const page = (answerer(demo.members[0]!, {}) as (query: string) => string)('output member_status')
+  const etcd1 = { texts: deleted(0).texts, outputs: { member_status: `${page}\ndatabaseDeleted 1` } }
+  assert.match((await adviceWith({ etcd1 })).join(), /--replace etcd1$/)
 })
