@@ -57,6 +57,13 @@ test('maintenance fails on different data, and status then has the choices', asy
   await assert.rejects(w.run(maintenance), { exit: 5, message: /You must choose which data to keep/ })
 })
 
+test('no member is defragmented before the data is compared', async () => {
+  const w = await large({ etcd3: 2 })
+  for (const machine of w.machines.values()) machine.size = 1e9
+  await assert.rejects(w.run(maintenance), /different data/)
+  assert.doesNotMatch(w.log.join(), /defrag/)
+})
+
 test('equal hashes of an earlier compaction do not hide a difference that --compare has found', async () => {
   const w = await large({ etcd3: 2 }, '"hash":1,"revision":5,"compact-revision":3')
   assert.equal(await w.run(maintenance), 0)
