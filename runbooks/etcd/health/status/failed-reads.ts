@@ -4,6 +4,7 @@ import { factCache } from '../../../../lib/steps/facts.ts'
 import type { Cluster, Host } from '../../../../lib/steps/host.ts'
 import { render, type Script } from '../../../../lib/steps/script.ts'
 import { linesOf, listed } from '../../../../lib/util/text.ts'
+import { HASH_RECORD } from '../../cluster/data-comparison.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
 import { fail, warn } from '../finding.ts'
@@ -117,6 +118,7 @@ const neededReads = (cluster: Cluster): Record<string, string[]> => ({
   'removed-load-balancer': [paths.revokedFile, paths.balancerSsl.directory],
   'unlisted-user': [paths.pair('client').certificate],
   'credentials-unknown': ['auth_state', 'users_and_roles'],
+  'not-compared': ['hashkv', 'last_compaction_hash', HASH_RECORD, paths.startedLink],
   'no-backup': [paths.backupDirectory(cluster)],
   'unlisted-backup': [paths.backupDirectory(cluster)],
   'old-backup': [paths.backupDirectory(cluster)],

@@ -11,7 +11,7 @@ import { adviceText } from '../../../simulation/advice.ts'
 import { fakeCluster } from '../../../simulation/fake-hosts.ts'
 import { sampleOf } from '../../../simulation/kill.ts'
 import { manifestAt } from '../../backup/fixture.ts'
-import { answerer, DOWN, demo, type Hosts, NOW } from './fixture.ts'
+import { answerer, DOWN, demo, entry, type Hosts, NOW } from './fixture.ts'
 
 type Fails = (host: string, query: string) => boolean
 
@@ -50,7 +50,10 @@ test('paths with the same cause share a finding', async () => {
 
 test('a file of a feature that the cluster does not use is only a warning', async () => {
   const plaintext = {
-    etcd1: { texts: { [paths.configFile]: 'listen-client-urls: http://a\nlisten-peer-urls: http://a' } },
+    etcd1: {
+      texts: { [paths.configFile]: 'listen-client-urls: http://a\nlisten-peer-urls: http://a' },
+      list: [{ ...entry(1), peerURLs: ['http://10.0.0.11:2380'] }, entry(2), entry(3)],
+    },
   }
   for (const [fails, hosts] of [
     [below(paths.copyState)],

@@ -87,6 +87,7 @@ const etcdOutputs = (id: string, own: Overrides): Record<string, string> => {
       `hasLeader ${Number(leaderId !== '0')}`,
       `isLeader ${Number(leaderId === id)}`,
       `isLearner ${Number(status.isLearner)}`,
+      `revision ${header.revision}`,
       `size ${status.dbSize}`,
       `quota ${/^quota-backend-bytes: (.*)/m.exec(own.texts?.[paths.configFile] ?? config())?.[1]}`,
       ...links.map(peer => `link ${peer}`),
