@@ -6,7 +6,7 @@ import { usage } from '../errors/problem.ts'
 export const decodeText = (bytes: Uint8Array, source: string): string => {
   const text = new TextDecoder().decode(bytes)
   if (/[\0\uFFFD]/.test(text)) throw notUtf8(source)
-  return text.replaceAll('\r\n', '\n')
+  return text.replace(/\r\n?/g, '\n')
 }
 
 export const notUtf8 = (source: string) =>
@@ -50,7 +50,9 @@ export const strayCharacter = (word: string): { at: number; what: string } | und
 
 /** Splits `"a b" # comment`. Undefined if a quote is not closed, or if a shell would read the value in another way. */
 const variableValue = (text: string): { word: string; value: string } | undefined => {
-  const [, word] = /^('[^']*'|"[^"]*"|(?!["']).*?)(?:[ \t]+#.*)?$/.exec(text) ?? []
+  const [, word] = /^["']/.test(text)
+    ? (/^('[^']*'|"[^"]*")(?:$|[ \t]+#)/.exec(text) ?? [])
+    : [text, text.split(/[ \t]#/)[0]!.trimEnd()]
   if (word === undefined || (!word.startsWith("'") && /\$[{(]/.test(word))) return
   return { word, value: /^["']/.test(word) ? word.slice(1, -1) : word.trimStart() }
 }
@@ -62,7 +64,7 @@ export const parseVariables = (text: string, file: string): [name: string, value
     if (!line || line.startsWith('#')) return []
     const invalid = (what: string, next: string) => usage(`${file}:${at + 1}: ${what}`, { next })
     const [, name, rest = ''] =
-      /^(?:export[ \t]+)?([A-Za-z_]\w*)[ \t]*=(?:[ \t]+(?!#))?(.*)$/.exec(line) ?? []
+      /^(?:export[ \t]+)?([A-Za-z_]\w*)[ \t]*=(?:[ \t]+(?![ \t#]))?(.*)$/.exec(line) ?? []
     const found = name ? variableValue(rest) : undefined
     const stray = strayCharacter(found?.word ?? line)
     if (stray) throw invalid(`this line has ${stray.what}`, 'correct that line')

@@ -49,7 +49,7 @@ export const asInteger = (value: unknown): unknown =>
 
 /** `1000` is a text too. A block such as `copy: |` ends with a line break. */
 export const asText = (value: unknown): unknown =>
-  typeof value === 'number' || typeof value === 'string' ? String(value).replace(/\n+$/, '') : value
+  typeof value === 'number' || typeof value === 'string' ? String(value).replace(/(?<!\n)\n+$/, '') : value
 
 /** A string, number or boolean. `convert` accepts the other ways to write it. */
 const scalar = <T>(

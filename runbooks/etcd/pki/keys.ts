@@ -3,7 +3,7 @@ import { promisify } from 'node:util'
 import { usage } from '../../../lib/errors/problem.ts'
 import { requirePrivate, unreadable } from '../../../lib/resources/local-files.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { fromDescriptor, type Secret, secretsIn } from '../../../lib/util/secret.ts'
+import { fromDescriptor, Secret, secretsIn } from '../../../lib/util/secret.ts'
 import type { ClusterSpec, KeyAlgorithm } from '../inventory/cluster.ts'
 
 // Private keys are KeyObjects, which reveal nothing in logs or JSON.
@@ -105,7 +105,8 @@ export const unlock = async (
   const locked = files.filter(({ text }) => isLocked(text) && openError(text))
   if (!locked.length) return
   const given = givenPassphrases(cluster, options)
-  const passphrases = given ?? []
+  // A space at the end of a line may be a part of the passphrase, or an accident.
+  const passphrases = (given ?? []).flatMap(one => [one, new Secret(String(one.reveal()).trim())])
   for (const { path, shown, text } of locked) {
     // For a complete key, Node reports a missing passphrase instead.
     if (openError(text) === 'ERR_OSSL_UNSUPPORTED')

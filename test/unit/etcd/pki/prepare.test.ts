@@ -121,7 +121,7 @@ test('pki.passphraseFile has one passphrase on each line', needs('openssl'), asy
   certs.lock('etcd1-key.pem', 'one')
   certs.lock('etcd2-key.pem', 'two')
   const passphraseFile = certs.at('../passphrases')
-  writeFileSync(passphraseFile, 'one\ntwo\n', { mode: 0o600 })
+  writeFileSync(passphraseFile, 'one\ntwo \n', { mode: 0o600 })
   await prepare(demo({ passphraseFile }))
   writeFileSync(passphraseFile, 'one\n')
   certs.lock('etcd3-key.pem', 'three')

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { secretsIn } from '../../../../lib/util/secret.ts'
-import { parseVariables } from '../../../../lib/util/typed-text.ts'
+import { decodeText, parseVariables } from '../../../../lib/util/typed-text.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 for (const [line, value] of [
@@ -30,6 +30,9 @@ for (const [line, message] of [
 ])
   test(`${line} is refused without its value`, () =>
     assert.throws(() => parseVariables(`\n${line}`, 'f'), { exit: 2, message: `f:2: ${message}` }))
+
+test('a carriage return ends a line, so a comment does not hide the variables after it', () =>
+  assert.deepEqual(parseVariables(decodeText(Buffer.from('# note\rA=1\r'), 'f'), 'f'), [['A', '1']]))
 
 test('a file of secrets may come from Windows, but must be UTF-8', () => {
   const file = `${temporaryFolder()}/secrets`
