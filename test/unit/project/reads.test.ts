@@ -28,6 +28,7 @@ const READERS = [
   /restic version$|date \+\S+$/,
   /setpriv( --\S+)+ (true|test)/,
   /dd(?!.* of=)/,
+  /openssl dgst -sha256 -r \S+$/,
   /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url$)|unshare --\w+ true$/,
   // The paths of etcd and of the firewall program.
   /\$VALUE (--version|check)$/,

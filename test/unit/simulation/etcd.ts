@@ -15,7 +15,8 @@ const peerSchemeOn = ({ files }: Machine) =>
     ? 'https'
     : 'http'
 
-const processOn = ({ files }: Machine): string[] => {
+/** What `running_etcd` prints after a start with the current files. */
+export const processOn = ({ files }: Machine): string[] => {
   const [config = '', environment = '', unit = ''] = paths.settingsFiles.map(path => files.get(path)?.text)
   const variables = Object.entries(unit.includes('EnvironmentFile=') ? readEnvironment(environment) : {})
   return [

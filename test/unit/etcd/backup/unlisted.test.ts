@@ -104,7 +104,11 @@ test('08-backup does not go back to a directory with older backups, but accepts 
   for (const runbook of [members, all]) {
     w.events.length = 0
     await assert.rejects(w.run(runbook), OLD_DIRECTORY)
-    assert.equal(w.events.filter(({ event }) => event === 'step-start').length, 1)
+    const steps = w.events.flatMap(event => (event.event === 'step-start' ? event.title : []))
+    assert.deepEqual(
+      steps.filter(title => !title.startsWith('Check that pki/')),
+      ['Check that the run can start'],
+    )
   }
   await w.run(backup, ['--dry-run'], { ...w.demo, backup: { ...w.demo.backup, directory: '/srv/third' } })
 })

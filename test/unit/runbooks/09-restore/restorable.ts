@@ -7,6 +7,7 @@ import { renderConfig } from '../../../../runbooks/etcd/config/formats.ts'
 import { renderUnit } from '../../../../runbooks/etcd/config/unit.ts'
 import type { ClusterSpec, HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
+import { caExists, caPaths } from '../../../../runbooks/etcd/pki/ca.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import type { Machine } from '../../simulation/machine.ts'
@@ -232,19 +233,22 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
         ].join('\n')
       : 'none'
 
-  // Only a restore and a join see the placeholders of `furnish` as valid certificates. Other runbooks would need their CA in pki/.
+  // Only a restore and a join after its guards see the placeholders of `furnish` as valid certificates. Other runbooks would need their CA in pki/.
   let isRestore = false
+  let isAdmitting = false
   const tlsAnswer = (host: HostSpec, query: string): unknown => {
     const isPlaceholder = machineOf(host)?.files.get(paths.pair('server').certificate)?.text === 'x'
-    return isPlaceholder && (isRestore || markerOf(host)?.includes('exchanged'))
-      ? TLS_ANSWERS[query]
-      : undefined
+    const joinsWithoutCa = isAdmitting && !caExists(caPaths(demo, 'client'))
+    return isPlaceholder && (isRestore || joinsWithoutCa) ? TLS_ANSWERS[query] : undefined
   }
 
   const w = simulate(demo, {
     query: (host, query) => more.query?.(host, query) ?? tlsAnswer(host, query),
     functions: { ...functions, ...more.functions },
-    onEvent: more.onEvent,
+    onEvent: event => {
+      if (event.event === 'step-start') isAdmitting ||= / (any old data|as a learner)$/.test(event.title)
+      more.onEvent?.(event)
+    },
     output: (m, script, host) => {
       const staged = (name: string) => m.files.get(`${paths.restoreStaging(demo, host)}/${name}`)?.text
       if (script.startsWith('last_start')) return play.journal
@@ -277,6 +281,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
   const { run } = w
   w.run = (books, ...rest) => {
     isRestore = Object(books).name === book.name
+    isAdmitting = false
     return run(books, ...rest)
   }
 

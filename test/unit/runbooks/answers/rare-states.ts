@@ -5,6 +5,7 @@ import type { Run } from '../../../../lib/steps/run.ts'
 import { parentDirectory } from '../../../../runbooks/03-datadir.ts'
 import { copyServiceResources } from '../../../../runbooks/etcd/backup/restic/service.ts'
 import { brokenClients } from '../../../../runbooks/etcd/clients/local-clients.ts'
+import { withPossiblePassword, withRejectedPassword } from '../../../../runbooks/etcd/clients/passwords.ts'
 import { conflictingSettings } from '../../../../runbooks/etcd/cluster/conflicting-settings.ts'
 import { isAheadOf } from '../../../../runbooks/etcd/cluster/data-comparison.ts'
 import { hasStaleUnit } from '../../../../runbooks/etcd/cluster/harmful-settings.ts'
@@ -13,6 +14,7 @@ import { uncoveredAddress } from '../../../../runbooks/etcd/cluster/identity.ts'
 import { lostCertificate } from '../../../../runbooks/etcd/cluster/lost-settings.ts'
 import { storedEntry } from '../../../../runbooks/etcd/cluster/member-status.ts'
 import { type Member, startupTask } from '../../../../runbooks/etcd/cluster/state.ts'
+import { installedCompanyRoot } from '../../../../runbooks/etcd/health/company-root.ts'
 import { explainEtcdctl } from '../../../../runbooks/etcd/health/etcdctl-faults.ts'
 import { fsyncProblem } from '../../../../runbooks/etcd/health/preflight/disks.ts'
 import { networkProblems } from '../../../../runbooks/etcd/health/preflight/network.ts'
@@ -38,7 +40,8 @@ export const RARE_ANSWERS = {
   'etcd1 text /var/lib/etcd-runbooks/clients': '{"clients":["patroni","app.service"]}',
   'unit app.service': { ActiveState: 'active', MainPID: '9' },
   connected_programs: 'patroni',
-  ...pick('look_up_srv', 'resolve_names'),
+  ...pick('look_up_srv', 'resolve_names', 'users_and_roles'),
+  login_error: '',
   'getent ahosts etcd1': '10.0.0.11',
   'getent ahosts etcd2': '10.0.0.12',
   'getent ahosts etcd3': '10.0.0.13',
@@ -54,6 +57,8 @@ export const RARE_ANSWERS = {
   'text /srv/crl': '-----BEGIN',
   'etcd3 unit etcd.service': { SubState: 'failed' },
 }
+
+const GATEWAY_CLIENT = { crm: { all: false, read: [], write: ['/crm/'], httpGateway: true } }
 
 /** The member with other facts. */
 const like = (member: Member, facts: object): Member =>
@@ -92,6 +97,9 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   }),
   detectClients(member),
   allProblems(brokenClients(member.cluster)),
+  withRejectedPassword(like(member, { cluster: { ...member.cluster, access: GATEWAY_CLIENT } })),
+  withPossiblePassword(member, ['root']),
+  installedCompanyRoot({ ...member.cluster, pki: { ...member.cluster.pki, from: '/srv/certificates' } }),
   installedRules(member),
   firewallSettings(
     like(member, { cluster: { ...member.cluster, firewall: { tool: 'ufw', ssh: [] } } }),

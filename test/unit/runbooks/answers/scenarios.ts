@@ -16,9 +16,12 @@ import adopt from '../../../../runbooks/17-adopt.ts'
 import reboot from '../../../../runbooks/18-reboot.ts'
 import remove from '../../../../runbooks/19-remove.ts'
 import all from '../../../../runbooks/all.ts'
+import type { NewCluster } from '../../../../runbooks/etcd/cluster/marker.ts'
 import { inspectMember, type Member } from '../../../../runbooks/etcd/cluster/state.ts'
 import { pair, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import status from '../../../../runbooks/status.ts'
+import { removeOldServers } from '../../../../runbooks/tasks/09-restore/load-balancers.ts'
+import type { RestoreRun } from '../../../../runbooks/tasks/09-restore/options.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { emptyCluster } from '../../etcd/pki/running-cluster.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
@@ -243,6 +246,13 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
     answers: pick("-name '.server", "-name '3.*'"),
   }),
   '09-restore': withData(w => w.restore(['--snapshot', 'latest'])),
+  '09-restore with a load balancer': on({
+    ...haproxy,
+    script: async run => {
+      const newCluster = { initialCluster: 'etcd1=https://10.0.0.11:2380' } as NewCluster
+      await run.report(await removeOldServers(run as RestoreRun, newCluster))
+    },
+  }),
   '09-restore resumed': withData(w => w.restore([]), interrupt),
   '09-restore --give-up': withData(w => w.restore(['--give-up']), interrupt),
   '09-restore --from-survivor': withData(

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../../lib/errors/problem.ts'
+import { AFTER_DRILL } from '../../../../../runbooks/tasks/09-restore/drill.ts'
 import { restorable } from '../../../runbooks/09-restore/restorable.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { simulate } from '../../../simulation/simulation.ts'
@@ -63,11 +64,13 @@ test('latest is refused if two cluster IDs were in use at the same time', async 
   assert.ok(w.holds(production.manifest))
 })
 
-test('a restore that may be a drill warns before its first advice', async () => {
+test('a restore that may be a drill has no advice for production', async () => {
   for (const words of [[], ['--set-up']]) {
     const w = restoring(withDrill)
     await w.restore(['--snapshot', production.manifest.file, ...words])
-    assert.equal(/follow no advice.*brings back the users/.test(JSON.stringify(w.events)), words.length > 0)
+    const isDrill = words.length > 0
+    assert.equal(adviceText(w.next()) === AFTER_DRILL, isDrill, adviceText(w.next()))
+    assert.equal(/brings back the users/.test(JSON.stringify(w.events)), !isDrill)
   }
 })
 
