@@ -84,6 +84,12 @@ export const operatorOf = (w: World, inventory?: ClusterSpec): Site => {
       w.demo.etcd.version = version
       return edit
     }
+    const [removal, edited, key] = /^edit \S+ on (\w+): remove ([\w-]+)/.exec(advice) ?? []
+    if (edited) {
+      const lines = w.on(edited).files.get(paths.configFile)!.text!.split('\n')
+      w.write(edited, paths.configFile, lines.filter(line => !line.startsWith(key!)).join('\n'))
+      return removal
+    }
     const [line, host] = /Remove the line for \S+ from \/etc\/fstab on (\w+)/.exec(advice) ?? []
     if (host && w.on(host).files.delete('/etc/fstab')) return line
     if (!message.includes('is older than the cluster')) return
@@ -105,7 +111,7 @@ export const operatorOf = (w: World, inventory?: ClusterSpec): Site => {
       const error = await site.run(runbook, words)
       const advice = adviceText(error?.next)
       if (!inventory && advice.includes('give the inventory the values of the members')) {
-        w.demo.etcd.config = {}
+        w.demo.etcd.config = error!.message.includes('max-txn-ops') ? { 'max-txn-ops': 5 } : {}
         return site.run(runbook, words)
       }
       return advice.includes('add --adopt') ? site.run(runbook, [...words, '--adopt']) : error

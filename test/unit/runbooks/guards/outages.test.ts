@@ -43,6 +43,10 @@ const removeLast = async (w: World) => {
   return w.demo
 }
 
+const addSetting = (w: World, line: string) => {
+  for (const name of ALL) w.write(name, configFile, `${w.on(name).files.get(configFile)!.text}${line}\n`)
+}
+
 const CAUSES: Record<string, Cause> = {
   ...Object.fromEntries(
     Object.values(STATES).flatMap(states => states.map(([name, , cause]) => [name, cause])),
@@ -99,6 +103,10 @@ const CAUSES: Record<string, Cause> = {
     w.write('etcd1', unitFile, unit.text!.replaceAll(w.demo.etcd.version, NEXT_VERSION))
     Object.assign(w.demo, withEtcd(w.demo, { version: NEXT_VERSION }))
   },
+  'a forgotten force-new-cluster': w => addSetting(w, 'force-new-cluster: true'),
+  'an edit that no member runs with': w => addSetting(w, 'max-txn-ops: 5'),
+  'a client that a reboot has broken': w =>
+    w.write('etcd1', '/var/lib/etcd-runbooks/clients', '{"clients":["kube-apiserver"]}'),
   'a missing disk for backups': w => {
     for (const name of ALL) unmount(w, name, '/var/backups/')
   },
