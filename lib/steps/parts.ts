@@ -4,7 +4,7 @@ import type { Cluster } from './host.ts'
 export const PART = 25
 
 /**
- * Works through a list of any length, `PART` items at a time. So no script reaches its timeout.
+ * Works through a list of any length, `size` items at a time. So no script reaches its timeout.
  * Between the parts it shows the progress, as in `read 50 of 500 users`. @throws Problem exit 130 after Ctrl-C
  */
 export const inParts = async <Item, T>(
@@ -12,12 +12,13 @@ export const inParts = async <Item, T>(
   [verb, noun]: [verb: string, noun: string],
   items: Item[],
   work: (part: Item[]) => Promise<T>,
+  size = PART,
 ): Promise<T[]> => {
   const results: T[] = []
-  for (let done = 0; done < items.length; done += PART) {
+  for (let done = 0; done < items.length; done += size) {
     if (done && !cluster.isPlan()) cluster.showProgress(`${verb} ${done} of ${items.length} ${noun}`)
     if (done) cluster.checkpoint()
-    results.push(await work(items.slice(done, done + PART)))
+    results.push(await work(items.slice(done, done + size)))
   }
   return results
 }

@@ -40,7 +40,8 @@ users_and_roles() { # NAME...: prints `users JSON`, `user NAME JSON`, and the sa
     fi
     printf '%ss %s\n' "$kind" "$(printf '%s\n' "$all" | tail -n 1)"
     printf '%s\n' "$names" | grep -axF -e "$(printf '%s\n' "$@")" | grep -ax '[^{][^{]*' | sort -u | while IFS= read -r name; do
-      printf '%s %s %s\n' "$kind" "$name" "$(etcdctl "$kind" get -w json -- "$name" </dev/null)"
+      printf '%s %s ' "$kind" "$name"
+      etcdctl "$kind" get -w json -- "$name" </dev/null || echo
     done
   done
   echo complete

@@ -1,6 +1,7 @@
 import { type Problem, warning } from '../../../lib/errors/problem.ts'
 import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { inParts } from '../../../lib/steps/parts.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf, listedFew } from '../../../lib/util/text.ts'
@@ -94,12 +95,26 @@ export const listedNamespaces = ({ access = {} }: ClusterSpec) =>
 export const memberToSearch = async (state: ClusterState): Promise<Member | undefined> =>
   (await hostsWhere(serving(state), async member => !(await isStalled(member))))[0]
 
+/** Each namespace needs a request, and each script searches the database file again. */
+const NAMESPACES_IN_SCRIPT = 200
+
 /** The lines of `client_keys`. Any answer has a last line. */
-export const readKeys = async (member: Host) => {
-  const { etcdctl } = await inspectMember(member)
-  const namespaces = [...new Set([DEFAULT_NAMESPACE, ...listedNamespaces(member.cluster)])]
-  return linesOf(await member.output(sh`client_keys ${namespaces.join('\n')} ${etcdctl}`))
-}
+export const readKeys = (member: Host): Promise<string[]> =>
+  member.cluster.facts.derive(`keys ${member.name}`, async () => {
+    const { etcdctl } = await inspectMember(member)
+    const namespaces = [...new Set([DEFAULT_NAMESPACE, ...listedNamespaces(member.cluster)])]
+    const search = async (part: string[]) =>
+      linesOf(await member.output(sh`client_keys ${part.join('\n')} ${etcdctl}`))
+    const parts = await inParts(
+      member.cluster,
+      ['searched', 'namespaces'],
+      namespaces,
+      search,
+      NAMESPACES_IN_SCRIPT,
+    )
+    const incomplete = parts.find(lines => lines.at(-1) !== 'complete')
+    return [...parts.filter(lines => lines !== incomplete).flat(), ...(incomplete ?? [])]
+  })
 
 /** The key prefixes of each program, such as `/service/main/` and `/registry/`. It is also fast in a large database. */
 export const findPrefixes = async (member: Host): Promise<Prefixes> => {

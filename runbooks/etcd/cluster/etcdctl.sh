@@ -94,6 +94,8 @@ own_port() { # prints the client port of this host's member; the inventory's por
 etcdctl() { # [--endpoints=ADDRESS:PORT] WORDS...: asks this host's member by default
   case ${1-} in
     --endpoints=*) at=${1#*=} && shift ;;
+    # These come by the hundred, and a script with them restarts no member. The search takes as long as a request.
+    user | role) at=${at_for_users:=$(own_address):$(own_port)} ;;
     *) at=$(own_address):$(own_port) ;;
   esac
   etcdctl_at "$at" "$@"

@@ -69,6 +69,17 @@ test('users that a client has created cause no further request', async t => {
   assert.equal(output, 'users {}\nuser team {}\nroles {}\nrole team {}\ncomplete')
 })
 
+test('more users cause no further search for the address of the member', async t => {
+  const searches = async (...names: string[]) => {
+    const box = sandbox(t)
+    box.stub('etcdctl', `case $* in *list) seq 9 ;; *) echo {} ;; esac`)
+    box.stub('od', `echo >>${box.at('searches')}`)
+    await box.run([call(['users_and_roles', ...names])], { CLIENT_PORT: '2379' })
+    return box.read('searches')!.length
+  }
+  assert.equal(await searches('1', '2', '3'), await searches('1'))
+})
+
 test('the sockets of etcd, HAProxy, the runbooks and ended processes are not those of a client', async t => {
   const box = sandbox(t)
   const sleeper = (env = {}) => spawn('sleep', ['30'], { env: { PATH: process.env.PATH, ...env } })

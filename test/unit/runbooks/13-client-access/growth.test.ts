@@ -7,8 +7,9 @@ import pki from '../../../../runbooks/05-pki.ts'
 import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
+import { findPrefixes } from '../../../../runbooks/etcd/clients/search.ts'
 import { recordFile } from '../../../../runbooks/etcd/pki/local-record.ts'
-import { simulatedUsers } from '../../etcd/clients/site.ts'
+import { simulatedUsers, site } from '../../etcd/clients/site.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { emptyHosts, type Secured } from '../promises/fixture.ts'
 
@@ -107,4 +108,27 @@ test('Ctrl-C between two folders keeps their certificates recorded, and the same
   assert.deepEqual(recorded, ['new-0', 'new-1'])
   await w.run(access)
   assert.deepEqual([etcd.on, etcd.users.size], [true, 5])
+})
+
+test('many namespaces are searched in several scripts, and the search is incomplete if one of them fails', async () => {
+  const { w, demo, scan } = await site()
+  const namespaces = Array.from({ length: 450 }, (_, n) => `/pg-${n}/`)
+  demo.access = Object.fromEntries(
+    namespaces.map((patroni, n) => [n, { all: false, read: [], write: [], patroni }]),
+  )
+  scan.keys = { '/pg-0/main/initialize': {}, '/pg-0/main/config': {} }
+  const sizes: number[] = []
+  w.failReads((_, script) => {
+    if (script.includes('client_keys')) sizes.push(script.match(/\/pg-/g)!.length)
+    return false
+  })
+  await w.run(async ({ members }) => {
+    const { patroni, unread } = await findPrefixes(members[0]!)
+    assert.deepEqual([patroni, unread, sizes], [['/pg-0/main/'], undefined, [199, 200, 51]])
+  })
+  w.failReads((_, script) => {
+    scan.timesOut = script.includes('/pg-0/')
+    return false
+  })
+  await w.run(async ({ members }) => assert.ok((await findPrefixes(members[0]!)).unread))
 })
