@@ -16,6 +16,7 @@ import { rolls } from './parts/rolls.ts'
 import { rtt } from './parts/rtt.ts'
 import { scale } from './parts/scale.ts'
 import { scheduled } from './parts/scheduled.ts'
+import { size } from './parts/size.ts'
 import { startup } from './parts/startup.ts'
 import { loadResults, saveResults } from './report.ts'
 import { merged, type PartResult, type Results } from './results.ts'
@@ -31,6 +32,7 @@ const MEASURES: Record<PartName, Part> = {
   rolls,
   rtt,
   scale,
+  size,
   large,
   scheduled,
   keys: manyKeys,

@@ -12,11 +12,14 @@ export const runbook = (name: string, inventory: string, ...flags: string[]): Co
 /** The whole chain. */
 export const chain = (inventory: string): Command => runbook('all', inventory, '--yes')
 
-/** Opens connections to new hosts with a dry run, which exits with 10. */
-export const connecting = (inventory: string): Command => {
-  const { words } = runbook('00-preflight', inventory, '--dry-run')
-  return { words: ['sh', '-c', '"$@"; [ $? = 10 ]', 'sh', ...words] }
+/** A dry run. It exits with 10 if it finds changes. */
+export const preview = (name: string, inventory: string, ...flags: string[]): Command => {
+  const { words } = runbook(name, inventory, ...flags, '--dry-run')
+  return { words: ['sh', '-c', '"$@" || [ $? = 10 ]', 'sh', ...words] }
 }
+
+/** Opens connections to new hosts. */
+export const connecting = (inventory: string): Command => preview('00-preflight', inventory)
 
 const sh = (script: string, ...words: string[]): Command => ({
   words: ['sh', `${ROOT}test/bench/floor/${script}`, ...words],

@@ -90,6 +90,7 @@ type ClusterText = {
   etcd: Record<string, unknown>
   backup?: Record<string, unknown>
   pki?: Record<string, unknown>
+  access?: Record<string, unknown>
 }
 
 let written = 0
@@ -98,7 +99,7 @@ let written = 0
 export const inventoryWith = async (
   { name, inventory }: TestLab,
   directory: string,
-  change: (cluster: ClusterText) => void,
+  change: (cluster: ClusterText, clusters: Record<string, ClusterText>) => void,
 ): Promise<string> => {
   const document = parse(readFileSync(inventory, 'utf8')) as { clusters: Record<string, ClusterText> }
   const [cluster] = Object.values(document.clusters)
@@ -106,7 +107,7 @@ export const inventoryWith = async (
   Object.assign(cluster!.ssh, { identityFile: identity, knownHostsFile: knownHosts })
   cluster!.pki = { directory: labPaths(name).leftBehind[0]!.replace(/\/[^/]+$/, '') }
   cluster!.backup = { fetchTo: labPaths(name).leftBehind[1]!.replace(/\/[^/]+$/, '') }
-  change(cluster!)
+  change(cluster!, document.clusters)
   const file = `${directory}/hosts-${++written}.yaml`
   await writeFile(file, stringify(document))
   return file

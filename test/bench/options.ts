@@ -9,6 +9,7 @@ export const PARTS = [
   'rolls',
   'rtt',
   'scale',
+  'size',
   'large',
   'scheduled',
   'keys',
@@ -20,7 +21,7 @@ const SIZES = { quick: '0.25', full: '0.25,1,2.5' }
 const MAX_GB = 7
 
 /** What `npm run bench -- --help` shows. */
-export const HELP = `npm run bench                       run all parts (about 100 minutes), and update test/bench/README.md
+export const HELP = `npm run bench                       run all parts (about 110 minutes), and update test/bench/README.md
 npm run bench -- --quick            use fewer rounds, hosts and sizes
 npm run bench -- --only noop        run one part (repeatable): ${PARTS.join(', ')}
 npm run bench -- --sizes 0.5,2      set the database sizes of the part large, in GB (default: ${SIZES.full})

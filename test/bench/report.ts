@@ -51,12 +51,25 @@ const timesTable = (runs: Run[]): string => {
   return markdownTable(columns, rows)
 }
 
+/** Each run at the usual size is followed by the same run at ten times that size. */
+const sizeTable = (runs: Run[]): string => {
+  const rows = runs.flatMap((usual, at) => {
+    if (at % 2) return []
+    const both = [usual, runs[at + 1]!]
+    const factor = (both[1]!.median / usual.median).toFixed(1)
+    const memory = both.map(({ peakMb }) => `${peakMb} MB`).join(', ')
+    return [[usual.name, ...both.map(({ median }) => formatDuration(median)), factor, memory]]
+  })
+  return markdownTable(['', 'usual size', 'ten times', 'factor', 'controller peak RSS'], rows)
+}
+
 const times = (results: Results, part: PartName): string => {
   const runs = results.runs.filter(run => run.part === part)
   const measured = results.measured[part]
   if (!runs.length || !measured) return 'Not measured yet.'
   const when = `Measured on ${measured.at.slice(0, 10)} at ${measured.commit} on ${measured.cores} cores${measured.quick ? ', in a quick run' : ''}.`
   if (['large', 'scheduled', 'keys'].includes(part)) return `${largeTable(runs)}\n\n${when}`
+  if (part === 'size') return `${sizeTable(runs)}\n\n${when}`
   return `${timesTable(runs)}\n\n${when}${part === 'startup' ? '' : ' The database was almost empty.'}`
 }
 
@@ -92,6 +105,7 @@ const MADE: Record<string, (results: Results) => string> = {
   keys: results => times(results, 'keys'),
   rtt: results => `${pictures(results, 'rtt')}${times(results, 'rtt')}`,
   scale: results => `${pictures(results, 'scale')}${times(results, 'scale')}`,
+  size: results => times(results, 'size'),
   startup: results => times(results, 'startup'),
 }
 

@@ -19,6 +19,11 @@ export const summaryOf = (results: Results): string => {
     `- **A rolling restart** adds ${shown('roll_added_s')} s to each member's own restart. Writes paused for at most ${shown('roll_gap_worst_ms')} ms.`,
     `  With ${TARGET_GB} GB, the longest pause was ${shown('large_roll_gap_ms')} ms.`,
     `- **The scheduled backup** of ${TARGET_GB} GB paused writes for ${shown('scheduled_gap_ms')} ms in the median run, and \`08-backup --now\` for ${shown('now_gap_ms')} ms.`,
+    ...('size_time' in ratios
+      ? [
+          `- **Ten times the clients, certificates, backups and clusters:** no runbook took more than ${shown('size_time')} times as long.`,
+        ]
+      : []),
     ...missed.map(
       target =>
         `- **Missed target:** ${shown(target.ratio)} instead of ${aimOf(target)} for “${target.means}” (${target.database ?? 'almost empty'}).`,

@@ -115,6 +115,8 @@ export const TARGETS: Target[] = [
     unit: 'MB',
     database: MANY_KEYS,
   },
+  { ratio: 'size_time', means: 'ten times the size: times as long, worst runbook', most: 10 },
+  { ratio: 'size_memory', means: 'ten times the size: times as much memory, worst runbook', most: 10 },
 ]
 
 /** The figures without a target, in display order. */

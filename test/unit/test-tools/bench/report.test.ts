@@ -33,6 +33,16 @@ test('the page shows each result next to its target', () => {
   assert.match(text, /!\[rtt\]\(plots\/rtt\.svg\)/)
 })
 
+test('each runbook has one row with both sizes', () => {
+  const runs = ['all', 'status'].flatMap(name => [
+    runOf('size', name, [{ ms: 2000, peakMb: 100 }], 1),
+    runOf('size', name, [{ ms: 9000, peakMb: 150 }], 10),
+  ])
+  const text = withResults(page, merged(NOTHING, 'size', { runs, ratios: { size_time: 4.5 } }, measured))
+  assert.equal(text.match(/^\| \w+ \| 2\.00 s \| 9\.00 s \| 4\.5 \| 100 MB, 150 MB \|$/gm)?.length, 2)
+  assert.match(text, /\| `size_time` \| 4.5 \| ≤ 10 \| met \|/)
+})
+
 test('a page without its markers is an error', () => {
   assert.throws(() => withResults('# Performance', results), /lost the marker .*: targets/)
 })
