@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import cluster from '../../../../runbooks/04-cluster.ts'
+import maintenance from '../../../../runbooks/14-maintenance.ts'
 import all from '../../../../runbooks/all.ts'
 import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
 import { STYLES } from '../../../../runbooks/etcd/config/styles.ts'
@@ -8,9 +9,10 @@ import { withoutCopyOfConfig } from '../../../../runbooks/etcd/config/unit.ts'
 import { readStatus } from '../../../../runbooks/etcd/health/status/status.ts'
 import { configFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { restartEtcd } from '../../../../runbooks/etcd/service/restart.ts'
+import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import type { Hosts } from '../../simulation/simulation.ts'
 import { restorable } from '../09-restore/restorable.ts'
-import { edited, lose, restarted, type Secured, secured, skipWaits, withEtcd } from './fixture.ts'
+import { edited, lose, restarted, type Secured, secured, skipWaits, smaller, withEtcd } from './fixture.ts'
 
 type Edit = (text: string) => string
 
@@ -126,6 +128,35 @@ describe('No run starts etcd with a harmful edit', () => {
     assert.match(w.log.find(line => /^etcd1: (put_file .etc.etcd|systemctl start)/.test(line))!, /put_file/)
     assert.match(w.log.find(line => /^etcd2: (put_file .etc.etcd|exchange_data)/.test(line))!, /put_file/)
     assert.doesNotMatch(textOf(w, 1) + textOf(w, 2), /force-new-cluster|.srv.etcd/)
+  })
+
+  test('a restore that is given up does not start the old data with the edit', async () => {
+    const w = restorable()
+    w.refusing.push('etcd1', 'etcd2', 'etcd3')
+    await assert.rejects(w.restore(['--snapshot', snapshotOf(0).path]))
+    edit(w, 1, add('force-new-cluster: true'))
+    w.log.length = 0
+    await w.restore(['--give-up'])
+    assert.match(w.log.find(line => /^etcd1: (put_file .etc.etcd|systemctl start)/.test(line))!, /put_file/)
+    assert.doesNotMatch(textOf(w, 1), /force-new-cluster/)
+  })
+
+  test('a change of members does not advise to copy the edit into the inventory', async () => {
+    const w = restorable()
+    for (const at of [1, 2, 3]) edit(w, at, add('force-new-cluster: true'))
+    await w.join(smaller(w))
+  })
+
+  test('maintenance defragments a member with the edit online', async () => {
+    const w = await secured([], {
+      functions: { setpriv: () => {} },
+      output: (_, script) => (script.startsWith('connected') ? '10.0.9.9:40000' : undefined),
+    })
+    w.database.used = 100e6
+    for (const machine of w.machines.values()) machine.size = 1e9
+    edit(w, 2, add('force-new-cluster: true'))
+    await w.run(maintenance)
+    assert.deepEqual(restarted(w).sort(), ['etcd1', 'etcd3'])
   })
 
   test('a restore refuses settings that name other data', async () => {
