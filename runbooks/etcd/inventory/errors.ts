@@ -17,7 +17,16 @@ export type InventorySource = {
 }
 
 // Control characters from the file must not reach the terminal.
-const sanitize = (text: string) => text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, c => (c === '\t' ? ' ' : '·'))
+const withoutControls = (text: string) =>
+  text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, c => (c === '\t' ? ' ' : '·'))
+
+// The inventory refuses passwords, but its error must not print them. The stars keep the columns of the carets.
+const PASSWORD_IN_URL = /(:\/\/[^\s/:@]{0,99}:)(\S{1,999})(?=@)/g
+const PASSWORD_KEY = /(pass(?:word|phrase)["']?: )([^,}]+)/gi
+const hide = (text: string, pattern: RegExp) =>
+  text.replace(pattern, (_, start: string, secret: string) => start + '*'.repeat(secret.length))
+
+const sanitize = (text: string) => hide(withoutControls(text), PASSWORD_IN_URL)
 
 /** A value for a message: in backticks, and at most 60 characters. */
 export const quoted = (value: unknown): string => {
@@ -100,7 +109,7 @@ const excerpt = (source: InventorySource, [start, end]: Range): string[] => {
   const isInView = Math.min(at + end - start, last.length) <= WIDTH || at <= CONTEXT
   const from = isInView ? 0 : at - CONTEXT + last.slice(at - CONTEXT, at).indexOf(' ') + 1
   const numbered = (number: number) => {
-    const rest = sanitize(lines[number - 1]!).slice(from)
+    const rest = hide(sanitize(lines[number - 1]!), PASSWORD_KEY).slice(from)
     const cut = rest.length > WIDTH ? `${rest.slice(0, WIDTH + 1).replace(/ \S{0,20}$|.$/, '')}…` : rest
     return `${String(number).padStart(4)} | ${from && rest ? '…' : ''}${cut}`.trimEnd()
   }

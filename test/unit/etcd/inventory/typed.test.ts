@@ -35,6 +35,17 @@ for (const [text, message] of [
       message,
     ))
 
+for (const lines of [
+  ['backup: { elsewhere: { repository: "rest:https://me:hunter2@store/", passwordFile: a } }'],
+  ['install: { from: mirror, url: "https://me:a@hunter2@mirror" }', 'domain: “a”'],
+  ['ssh: { sudoPassword: a hunter2 }'],
+])
+  test(`an error hides the password in ${lines[0]}`, () => {
+    const message = usageError(() => loaded(withLines(...lines)))
+    assert.match(message, /\*{7}/)
+    assert.doesNotMatch(message, /hunter/)
+  })
+
 test('anchors, aliases and merge keys give the same clusters as repeated blocks', () => {
   const short = `
 x-anchors:
