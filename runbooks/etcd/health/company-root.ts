@@ -1,7 +1,7 @@
 import { type Advice, type Problem, paste, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { isAuthEnabled } from '../clients/users.ts'
+import { isAuthEnabled, wantsAuth } from '../clients/users.ts'
 import { type ClusterState, serving } from '../cluster/state.ts'
 import { clientCaFile, pair } from '../inventory/paths.ts'
 import { isExternalCa } from '../pki/ca.ts'
@@ -44,7 +44,10 @@ export const openToCompany = async (state: ClusterState): Promise<Problem | fals
       {
         kind: 'company-root',
         state: undefined,
-        next: [LIST_CLIENTS, 'Then switch authentication on:', runbookCommand('13-client-access')],
+        next: [
+          wantsAuth(state) ? 'switch it on:' : [LIST_CLIENTS, 'Then switch authentication on:'],
+          runbookCommand('13-client-access'),
+        ],
       },
     )
   )

@@ -50,6 +50,7 @@ describe("a company's intermediate CA", needs('openssl'), () => {
   test('all.ts and status fail until authentication is on', async () => {
     const w = await open()
     assert.ok(await isReported(w))
+    assert.match((await findingsOf(w)).join(), /authentication is off\W+switch it on:/)
     await w.run(access)
     assert.deepEqual([await isReported(w), await w.run(all)], [false, 0])
   })
