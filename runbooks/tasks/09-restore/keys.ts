@@ -7,7 +7,6 @@ import { bytes, count, linesOf } from '../../../lib/util/text.ts'
 import { describeOrigin, LIST_BACKUPS, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
-import { FIND_UNIT } from '../../etcd/clients/patroni.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { keysPerPage, MAX_REQUEST, slowCount } from '../../etcd/cluster/large-reads.ts'
 import { clientUrl } from '../../etcd/cluster/member-list.ts'
@@ -230,10 +229,7 @@ async function showDifference(run: RestoreRun, { name }: Origin, difference: Dif
     difference.patroni.total > 0 &&
       warning("Patroni's replication state is skipped. A running primary writes it again", {
         because: 'with old values, a lagging replica can become the primary and lose rows',
-        next: [
-          'if these keys were deleted and the primary is down, stop Patroni on the replicas. Start the last primary first.',
-          FIND_UNIT,
-        ],
+        next: 'if these keys were deleted and the primary is down, stop Patroni on the replicas. Start the last primary first: see “Restore under Patroni” in docs/restore.md',
       }),
   )
 }

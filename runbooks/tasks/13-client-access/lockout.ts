@@ -2,17 +2,25 @@ import { relative } from 'node:path'
 import { type Advice, paste, runbookCommand } from '../../../lib/errors/advice.ts'
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import { command } from '../../../lib/util/quote.ts'
 import { listedFew } from '../../../lib/util/text.ts'
 import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
 import { accessLine, leadsTo } from '../../etcd/clients/namespace.ts'
-import { canDemote, FIND_UNIT, pauseAdvice } from '../../etcd/clients/patroni.ts'
+import { canDemote } from '../../etcd/clients/patroni.ts'
+import {
+  OTHER_UNIT,
+  patronictl,
+  pauseAdvice,
+  RESTART_VIP_MANAGER,
+  systemctl,
+} from '../../etcd/clients/patroni-commands.ts'
 import { findPatroni, findPrefixes, listedNamespaces, type Patroni } from '../../etcd/clients/search.ts'
+import { countWatchStreams } from '../../etcd/clients/watchers.ts'
+import { inspect } from '../../etcd/cluster/state.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 
 // The programs that authentication can lock out, detected by their keys.
 // Patroni and APISIX use etcd's HTTP gateway, where only a password can log in. They may not start with a password while
-// authentication is off (Patroni #3525). So they get their folders after the switch, and kube-apiserver before it.
+// authentication is off (Patroni #3525). So they get their folders after the switch, and kube-apiserver and vip-manager before it.
 
 const TITLES = { patroni: 'Patroni', apisix: 'APISIX', kubernetes: 'Kubernetes' }
 const CONFIRM = runbookCommand('13-client-access', '--clients-updated')
@@ -71,7 +79,7 @@ const accessLines = (clients: DetectedClient[]): Advice => {
 export const wouldBeLockedOut = async (member: Host, isUpdated: boolean): Promise<Problem | undefined> => {
   const { clients, unread } = await detectClients(member)
   if (isUpdated) return notPaused(clients)
-  if (!unread) return notListed(clients) ?? needsCertificate(clients) ?? notPaused(clients)
+  if (!unread) return notListed(clients) ?? (await notPrepared(member, clients)) ?? notPaused(clients)
   return refused(unread.message, {
     because: unread.details.because,
     state,
@@ -113,15 +121,34 @@ export const inOtherNamespace = async (member: Host): Promise<Problem | undefine
   })
 }
 
-const needsCertificate = (clients: DetectedClient[]) => {
+/** Whether a program can watch Patroni's keys without writing any, as vip-manager and confd do. */
+const mayHaveWatchers = async (member: Host, clients: DetectedClient[]) => {
+  const clusters = clients.flatMap(({ patroni }) => patroni ?? [])
+  if (!clusters.length) return false
+  const streams = await countWatchStreams(await inspect(member.cluster))
+  return streams === undefined || streams > clusters.flatMap(({ nodes }) => nodes).length
+}
+
+/** The gRPC clients, which can get their login before the switch. */
+const notPrepared = async (member: Host, clients: DetectedClient[]) => {
   const kubernetes = clients.find(({ program }) => program === 'kubernetes')
-  if (!kubernetes) return
-  return refused(`kube-apiserver needs the certificate in ${kubernetes.folder} before authentication is on`, {
-    because:
-      'a certificate with another name loses access, and etcd does not report which certificate a client uses',
+  const hasWatchers = await mayHaveWatchers(member, clients)
+  if (!kubernetes && !hasWatchers) return
+  const folders = listedFew([...new Set(clients.flatMap(({ patroni, folder }) => (patroni && folder) ?? []))])
+  const needs = [
+    kubernetes && `kube-apiserver needs the certificate in ${kubernetes.folder}`,
+    hasWatchers && `vip-manager and confd need the password in ${folders}`,
+  ]
+  return refused(`${needs.filter(Boolean).join(', and ')} before authentication is on`, {
+    because: kubernetes
+      ? 'a certificate with another name loses access, and etcd does not report which certificate a client uses'
+      : 'more programs than Patroni may watch the keys, and etcd does not name them. A locked-out vip-manager misses each switchover',
     state,
     next: [
-      'follow the README.md in that folder on each control plane node. When every kube-apiserver uses these files:',
+      kubernetes && `follow the README.md in ${kubernetes.folder} on each control plane node.`,
+      hasWatchers &&
+        `If you use vip-manager or confd, follow their part of the README.md in ${folders} on each node. Do not give Patroni its password yet.`,
+      'When every such program uses its folder:',
       CONFIRM,
     ],
   })
@@ -136,16 +163,22 @@ const notPaused = (clients: DetectedClient[]) => {
     state,
     next: [
       'pause Patroni, then run the same command again. Do not give Patroni its password yet.',
-      pauseAdvice(active.map(({ patroni }) => patroni!)),
+      pauseAdvice(active.map(({ prefix }) => prefix)),
       "If Patroni already has its password, patronictl can hang. Then pass -c with a copy of Patroni's settings, without etcd's username and password.",
     ],
   })
 }
 
 /** For a client whose password this run has set or enforced. */
-export const needsPassword = ({ inventory }: ClusterSpec, { user, path }: ClientFolder): Problem =>
+export const needsPassword = ({ inventory }: ClusterSpec, { user, path, program }: ClientFolder): Problem =>
   warning(`${user} cannot connect until it has its password`, {
-    next: `Follow the README.md in ${relative(inventory.directory, path)}. Then restart the client.`,
+    next: [
+      `Follow the README.md in ${relative(inventory.directory, path)}. Then restart the client.`,
+      program === 'patroni' && [
+        'vip-manager and confd miss each switchover until they have this password too, and have restarted:',
+        RESTART_VIP_MANAGER,
+      ],
+    ],
   })
 
 /** After the switch: the listed clients of the HTTP gateway that no key has shown. */
@@ -158,7 +191,7 @@ export const needPasswords = (cluster: ClusterSpec, detected: DetectedClient[]):
 
 /** What a client still needs once authentication is on. `isNew`: this run has switched it on. */
 export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem | undefined => {
-  const { program, folder, patroni } = client
+  const { program, prefix, folder, patroni } = client
   const name = describeClients([client])
   const configure = folder
     ? `follow the README.md in ${folder}`
@@ -168,13 +201,15 @@ export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem 
       `${name} is paused${patroni.hasLeader ? '' : ' and has no leader'}, so PostgreSQL has no automatic failover`,
       {
         next: [
-          FIND_UNIT,
-          `On each node that has no password yet, replicas first: ${configure}. Then restart only Patroni, so that PostgreSQL keeps running:`,
-          command('systemctl restart patroni'),
+          OTHER_UNIT,
+          `On each node that lacks the current password, replicas first: ${configure}. Then restart only Patroni, so that PostgreSQL keeps running:`,
+          systemctl('restart', [prefix]),
+          'If vip-manager or confd also gets its password now, restart it:',
+          RESTART_VIP_MANAGER,
           'Wait until this shows every node and a leader. An earlier resume can promote a second primary:',
-          command('patronictl list'),
+          patronictl('list', [prefix]),
           'Then end the pause:',
-          command('patronictl resume --wait'),
+          patronictl('resume --wait', [prefix]),
         ],
       },
     )
@@ -192,8 +227,9 @@ export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem 
     {
       next: [
         patroni && 'After a restore, keep the order of “Restore under Patroni” in docs/restore.md.',
-        `On each node, ${configure}. Then restart ${TITLES[program]} there.`,
-        patroni && FIND_UNIT,
+        patroni && OTHER_UNIT,
+        `On each node, ${configure}. Then restart ${TITLES[program]} there${patroni ? ':' : '.'}`,
+        patroni && [systemctl('restart', [prefix]), RESTART_VIP_MANAGER],
       ],
     },
   )

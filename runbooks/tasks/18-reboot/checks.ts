@@ -16,10 +16,10 @@ import { BOOT_ID } from '../../../lib/steps/boot.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { command } from '../../../lib/util/quote.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import { clientsOf } from '../../etcd/clients/endpoints.ts'
-import { canDemote, pauseAdvice, RESUME_ADVICE } from '../../etcd/clients/patroni.ts'
+import { canDemote } from '../../etcd/clients/patroni.ts'
+import { patronictl, repeatInPause } from '../../etcd/clients/patroni-commands.ts'
 import { findPatroni, memberToSearch, type PatroniSearch } from '../../etcd/clients/search.ts'
 import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
 import { notServing } from '../../etcd/cluster/writes.ts'
@@ -201,6 +201,14 @@ const etcdNotHeld = async (member: Host) => {
   })
 }
 
+/** The prefixes of the Patroni clusters whose primary has the address of this machine. */
+const primariesOn = async ({ cluster, address }: Host): Promise<string[]> => {
+  const member = await memberToSearch(await inspect(cluster))
+  return (member ? (await findPatroni(member)).clusters : [])
+    .filter(({ nodes }) => nodes.some(node => node.role === 'primary' && node.address === address))
+    .map(({ prefix }) => prefix)
+}
+
 const hasPatroniPrimary = async (run: Run, machine: Host) =>
   (await machine.output('runs_patroni_primary || read_failed grep 1')) !== undefined &&
   notRebooting(machine, 'it runs the PostgreSQL primary of a Patroni cluster', {
@@ -208,7 +216,7 @@ const hasPatroniPrimary = async (run: Run, machine: Host) =>
       'reboot the other machines first.',
       leaveOut(run, machine),
       `Then move the primary, and run this again with --limit ${machine.name}:`,
-      command('patronictl switchover'),
+      patronictl('switchover', await primariesOn(machine)),
     ],
   })
 
@@ -236,6 +244,6 @@ const cutsOffClients = async (host: Host) => {
   if (!atRisk.length) return
   return notRebooting(host, 'Patroni uses it, and could demote PostgreSQL', {
     because: `${host.name} is the only load balancer`,
-    next: ['pause Patroni.', pauseAdvice(atRisk), RESUME_ADVICE],
+    next: ['pause Patroni.', repeatInPause(atRisk.map(({ prefix }) => prefix))],
   })
 }

@@ -135,7 +135,7 @@ test('a restore onto other machines, and the removal of a member, hand out the n
     assert.deepEqual(named(text), EVERY_CLIENT)
     assert.match(
       text,
-      /etcd3.hosts.*patroni@15-main.*vip-manager.*restart it.*Restart kube-apiserver.*kubeadm-config/s,
+      /etcd3.hosts.*“Restart Patroni”.*systemctl restart 'vip-manager.*Restart kube-apiserver.*kubeadm-config/s,
     )
     assert.equal(
       readFileSync(`${own.directory}/access/pg-main/patroni.yml`, 'utf8').includes('10.0.0.13'),

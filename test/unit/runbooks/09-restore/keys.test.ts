@@ -77,7 +77,7 @@ test('a backup and a revision both report the skipped keys of Patroni', async ()
     assert.equal(await w.restore(words), 0)
     assert.match(
       JSON.stringify(w.events),
-      /1 patroni.*Patroni's replication state is skipped.*patroni@15-main.*list-units/,
+      /1 patroni.*Patroni's replication state is skipped.*Restore under Patroni/,
     )
   }
 })

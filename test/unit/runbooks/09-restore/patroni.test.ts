@@ -122,15 +122,25 @@ test('the operator learns to stop the replicas while the old cluster still runs,
   }
 })
 
-test('a restore names Debian’s unit with each stop of Patroni, and checks the stop', async () => {
+test('a restore stops Debian’s unit also if etcd shows no scope, and checks the stop', async () => {
   const w = await withClients(CLIENTS)
   await w.restore(RESTORE)
   for (const advice of [w.events, w.next()])
-    assert.match(
-      JSON.stringify(advice),
-      /systemctl stop patroni.*does not stop.*patroni@15-main.*systemctl list-units 'patroni\*'/,
-    )
-  assert.match(JSON.stringify(w.next()), /patronictl needs -c \/etc\/patroni\/15-main.yml/)
+    assert.match(JSON.stringify(advice), /systemctl stop patroni 'patroni@\*'.*systemctl list-units 'patroni\*'/)
+})
+
+test('the steps after a restore name Debian’s unit and settings, and end with vip-manager', async () => {
+  const w = answering(['/postgresql-common/17-main/'])
+  await eventsOf(w)
+  assert.deepEqual(adviceText(w.next()).match(/^(systemctl|timeout) .*/gm), [
+    'systemctl stop patroni@17-main',
+    "systemctl list-units 'patroni*' --no-pager",
+    'systemctl restart patroni@17-main',
+    'timeout 20 patronictl -c /etc/patroni/17-main.yml list',
+    'timeout 20 patronictl -c /etc/patroni/17-main.yml resume',
+    'systemctl start patroni@17-main',
+    "systemctl restart 'vip-manager*' 'confd*'",
+  ])
 })
 
 test('with several Patroni clusters, no step stops the primary of another cluster', async () => {
