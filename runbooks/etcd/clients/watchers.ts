@@ -31,7 +31,6 @@ export const lockedOutWatcher = async (state: ClusterState): Promise<Problem | u
   const counts = await onAll(serving(state), ({ output }) => output(read).then(numberIn))
   if (counts.reduce((sum: number, count = 0) => sum + count, 0) < MANY_REFUSALS) return
   return refused('etcd keeps refusing a program, such as vip-manager, that lacks the current password', {
-    kind: 'locked-out',
     next: [
       `it misses each switchover. Give Patroni, vip-manager and confd their password, as the README.md in the folder of ${listedFew(users)} shows. Then, on each node:`,
       RESTART_VIP_MANAGER,

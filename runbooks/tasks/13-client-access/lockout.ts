@@ -24,6 +24,8 @@ import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 
 const TITLES = { patroni: 'Patroni', apisix: 'APISIX', kubernetes: 'Kubernetes' }
 const CONFIRM = runbookCommand('13-client-access', '--clients-updated')
+const DEMOTES =
+  'Patroni cannot reach etcd until it restarts with its password. Without a pause, it makes PostgreSQL read-only'
 const state = 'authentication is still off, and every client keeps working'
 
 /** A program that has keys in the cluster. */
@@ -158,8 +160,7 @@ const notPaused = (clients: DetectedClient[]) => {
   const active = clients.filter(({ patroni }) => patroni && canDemote(patroni))
   if (!active.length) return
   return refused(`${describeClients(active)} must be paused on every node before authentication is on`, {
-    because:
-      'Patroni cannot reach etcd until it restarts with a password. Without a pause, it makes PostgreSQL read-only',
+    because: DEMOTES,
     state,
     next: [
       'pause Patroni, then run the same command again. Do not give Patroni its password yet.',
@@ -167,6 +168,27 @@ const notPaused = (clients: DetectedClient[]) => {
       "If Patroni already has its password, patronictl can hang. Then pass -c with a copy of Patroni's settings, without etcd's username and password.",
     ],
   })
+}
+
+/** Refuses to replace the passwords of these folders under a Patroni that would demote PostgreSQL. */
+export const wouldDemote = async (member: Host, folders: ClientFolder[]): Promise<Problem | undefined> => {
+  if (!folders.some(({ program }) => program === 'patroni')) return
+  const prefixes = (await findPatroni(member)).clusters
+    .filter(canDemote)
+    .map(({ prefix }) => prefix)
+    .filter(prefix => folders.some(({ access }) => leadsTo(access, 'patroni', prefix)))
+  if (!prefixes.length) return
+  return refused(
+    `Patroni (${listedFew(prefixes)}) must be paused on every node before its password changes`,
+    {
+      because: DEMOTES,
+      state: 'the old passwords still work',
+      next: [
+        'if the old password must end now, accept the outage with --allow-downtime. Otherwise pause Patroni, then run the same command again.',
+        pauseAdvice(prefixes),
+      ],
+    },
+  )
 }
 
 /** For a client whose password this run has set or enforced. */

@@ -47,3 +47,13 @@ export const patroniDisk = async (suite: PatroniSuite) => ({
     await rm(work, { recursive: true })
   }),
 })
+
+/** A directory with the packages of Patroni, PostgreSQL 17 and vip-manager, and all that a Debian 13 host of the lab lacks for them. */
+export const debianPackages = (): Promise<string> =>
+  cached('packages/patroni-trixie', 'Download Patroni and vip-manager', async directory => {
+    const { root } = await image('trixie')
+    const apt = await privateApt('trixie', `${directory}/work`)
+    apt.push('-o', `Dir::State::status=${root}/var/lib/dpkg/status`, '--no-install-recommends')
+    await $`apt-get ${apt} -qq --download-only install patroni postgresql-17 python3-etcd python3-idna vip-manager2`
+    await $({ cwd: directory })`mv work/cache/archives/*.deb . && rm -r work`
+  })

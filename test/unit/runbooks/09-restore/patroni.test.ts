@@ -126,7 +126,10 @@ test('a restore stops Debian’s unit also if etcd shows no scope, and checks th
   const w = await withClients(CLIENTS)
   await w.restore(RESTORE)
   for (const advice of [w.events, w.next()])
-    assert.match(JSON.stringify(advice), /systemctl stop patroni 'patroni@\*'.*systemctl list-units 'patroni\*'/)
+    assert.match(
+      JSON.stringify(advice),
+      /systemctl stop patroni 'patroni@\*'.*systemctl list-units 'patroni\*'/,
+    )
 })
 
 test('the steps after a restore name Debian’s unit and settings, and end with vip-manager', async () => {

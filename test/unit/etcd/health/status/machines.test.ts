@@ -6,6 +6,7 @@ import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { manifestAt } from '../../backup/fixture.ts'
 import { patroniAnswer } from '../../clients/patroni-keys.ts'
+import { CLIENTS } from '../../clients/programs.ts'
 import {
   answerer,
   clusterWith,
@@ -115,6 +116,16 @@ test('a paused and an outdated Patroni are warnings', async () => {
     /^warn patroni-paused: .*no automatic failover.*every node and a leader.*patronictl resume --wait$/s,
   )
   assert.match(found[1]!, /^warn patroni-outdated: Patroni 3.0.2 \(\/service\/main\/\)/)
+})
+
+test('status fails while etcd keeps refusing a program of a cluster with Patroni', async () => {
+  const kinds = async (refusals: string) => {
+    const spec = { ...demo, access: { pg: CLIENTS['pg-main']! } }
+    const status = await statusWith(onAllMembers({ outputs: { refused_requests: refusals } }), spec)
+    return status.findings.map(({ level, kind }) => `${level} ${kind}`)
+  }
+  assert.ok((await kinds('5')).includes('fail locked-out'))
+  assert.ok(!(await kinds('1')).includes('fail locked-out'))
 })
 
 test('a service that a runbook can start again has that runbook in its advice', async () => {
