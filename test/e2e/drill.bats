@@ -58,9 +58,9 @@ step() {
   before=$(repositories && on etcd1 systemctl show etcd -p MainPID)
 
   folder drill etcd2
-  step 3 --confirm-cluster "$LAB"
+  run -0 step 3 --confirm-cluster "$LAB"
+  [[ ! $output =~ Patroni|Restart|Hand\ out|all\.ts|08-backup ]]
   sed -i '/elsewhere:/d' "$INVENTORY"
-  step 5 --yes
   [ "$(orders etcd2)" = 1 ]
   step 6 --confirm-cluster "$LAB"
   [ "$(repositories && on etcd1 systemctl show etcd -p MainPID)" = "$before" ]

@@ -60,8 +60,8 @@ switch_over() {
 }
 
 restore_as_printed() {
-  run -10 runbook 09-restore --snapshot latest --dry-run
-  follow_steps 'Stop Patroni on every replica'
+  run -5 runbook 09-restore --snapshot latest --yes --confirm-cluster "$LAB"
+  on_node "$replica" "$(printed 'systemctl stop')"
   run ! on "$replica" systemctl is-active patroni
   # Only the primary has these rows.
   accepts_writes

@@ -1,4 +1,4 @@
-import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
@@ -12,7 +12,7 @@ import { fitsCommandLine, isAuthEnabled } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { endWatches } from '../../etcd/service/revoke.ts'
 import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
-import { needsPassword } from './lockout.ts'
+import { needsPassword, wouldDemote } from './lockout.ts'
 import { confirmLosses, lossesOf } from './losses.ts'
 import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
 
@@ -55,6 +55,7 @@ export async function updateUsers(
       'Check that no password is replaced',
       withPassword.map(folder => rejected?.has(folder.user) && wouldReplacePassword(folder)),
     )
+  if (!options.allowDowntime) await stopIf(wouldDemote(member, replaced))
 
   const losses = [
     ...(hasAuth ? await lossesOf(member, await allUsers(member, planned(run, agreed))) : []),
@@ -77,8 +78,6 @@ function wouldReplacePassword(folder: ClientFolder) {
     state: 'the listed clients keep their rights and passwords, and the folder does not work yet',
     next: [
       'If a colleague has changed the password, get the current pki/.',
-      folder.program === 'patroni' &&
-        'Pause Patroni before you replace its password: see “Change a password” in docs/clients.md.',
       'To set the password of the folder:',
       runbookCommand('13-client-access', '--clients-updated'),
       !hasChangedPassword(folder) &&

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import tls from '../../../../runbooks/06-tls.ts'
@@ -106,4 +106,15 @@ test('a migration to TLS refuses a wrong namespace before its first restart', as
   w.log.length = 0
   await assert.rejects(w.run(tls, ['--yes']), { exit: 5, message: /^pg has \/service\// })
   assert.deepEqual(w.log, [])
+})
+
+test('a second Kubernetes client gets its first folder only with --clients-updated', async () => {
+  const { w, directory, apply } = await siteWith({})
+  const lines = ['production: { kubernetes: true }', 'staging: { kubernetes: true }']
+  assert.equal(await apply(lines[0]!), undefined)
+  assert.deepEqual([await apply(...lines), existsSync(`${directory}/access/staging`)], [[], false])
+  await w.run(clientAccess, ['--clients-updated'])
+  assert.equal(await apply(...lines), undefined)
+  rmSync(`${directory}/access/staging`, { recursive: true })
+  assert.equal(await apply(...lines), undefined)
 })

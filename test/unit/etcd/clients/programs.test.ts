@@ -63,7 +63,7 @@ test('a password that works is replaced only with --clients-updated', async () =
     message: /^The user pg does not have the password/,
   })
   const { details } = await w.run(access).catch(error => error)
-  assert.match(adviceText(details.next), /Pause Patroni.*--clients-updated/s)
+  assert.match(adviceText(details.next), /--clients-updated/)
   await w.run(access, ['--clients-updated'])
   assert.equal(passwords.get('pg'), 'another\n')
   assert.match(fileOf('pg', 'patroni.yml'), /password: another/)

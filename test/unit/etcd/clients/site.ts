@@ -91,7 +91,7 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
 }
 
 /** A simulated TLS cluster with users and roles. */
-export const site = async (more: More = {}) => {
+export const site = async (more: More & { isSingle?: boolean } = {}) => {
   const { etcd, passwords, scan, hooks } = simulatedUsers(client => fileOf(client, 'password'))
   const { w, demo } = emptyCluster({ ...more, ...hooks })
   demo.access = TEAMS

@@ -124,7 +124,9 @@ for (const [name, change, expected] of unchanged)
 test('a restore onto other machines, and the removal of a member, hand out the new endpoints', async () => {
   const { pki: own, inventory } = emptyCluster().demo
   for (const isRestore of [true, false]) {
-    const w = restorable(3, demo => Object.assign(demo, { pki: own, inventory, access: CLIENTS }))
+    const w = restorable(3, demo =>
+      Object.assign(demo, { pki: own, inventory, access: CLIENTS, authentication: false }),
+    )
     const { cluster } = w
     const smaller = { ...cluster, members: cluster.members.slice(0, 2) }
     await ensureCa(cluster, 'client', new Date())

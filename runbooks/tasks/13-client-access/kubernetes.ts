@@ -1,0 +1,40 @@
+import { existsSync } from 'node:fs'
+import { refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { listedFew } from '../../../lib/util/text.ts'
+import { clientFolders } from '../../etcd/clients/access.ts'
+import { readUsersAndRoles } from '../../etcd/clients/users.ts'
+import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
+import { compareVersions } from '../../etcd/inventory/releases.ts'
+
+/** The oldest external etcd that passes the preflight checks of this kubeadm. */
+const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }
+
+export function tooOldForKubeadm({ access = {}, etcd: { version } }: ClusterSpec) {
+  return (
+    Object.values(access).some(({ kubernetes }) => kubernetes) &&
+    compareVersions(version, KUBEADM.oldestEtcd) < 0 &&
+    warning(
+      `kubeadm may refuse etcd ${version}. kubeadm ${KUBEADM.version} needs ${KUBEADM.oldestEtcd} or newer`,
+      { next: 'if you use kubeadm, upgrade etcd first: see docs/runbooks/10-upgrade.md' },
+    )
+  )
+}
+
+/** Refuses a further Kubernetes client. A client that has a user has only lost its folder. */
+export async function secondKubernetes(cluster: ClusterSpec, member?: Host) {
+  const all = clientFolders(cluster).filter(({ program }) => program === 'kubernetes')
+  const withoutFolder = all.filter(({ path }) => !existsSync(path))
+  if (all.length < 2 || !withoutFolder.length) return
+  const users = member && (await readUsersAndRoles(member)).users
+  if (withoutFolder.every(({ user }) => users?.has(user))) return
+  return refused(`${listedFew(all.map(({ user }) => user))} would share the keys of Kubernetes`, {
+    because: "two Kubernetes clusters with the same --etcd-prefix overwrite each other's objects",
+    state: 'revoked certificates stay revoked. No folder was written',
+    next: [
+      'give each Kubernetes cluster its own etcd cluster. All nodes of one Kubernetes cluster can use the same folder.',
+      'If these clients belong to one Kubernetes cluster, or each has its own --etcd-prefix:',
+      runbookCommand('13-client-access', '--clients-updated'),
+    ],
+  })
+}
