@@ -6,6 +6,7 @@ import { usage, warning } from '../../../lib/errors/problem.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command, quote } from '../../../lib/util/quote.ts'
 import { checkFleet } from './checks/fleet.ts'
+import { NODE_CHECKS } from './checks/nodes.ts'
 import { reporterFor } from './checks/reporter.ts'
 import { SETTINGS_CHECKS } from './checks/settings.ts'
 import { TOPOLOGY_CHECKS } from './checks/topology.ts'
@@ -32,7 +33,8 @@ export const read = (text: string, file: string): ClusterSpec[] => {
   if (!all.length)
     addError({ source, path: [] }, `there are no clusters. Start with this line: ${FIRST_INVENTORY}`)
   for (const cluster of all)
-    for (const check of [...TOPOLOGY_CHECKS, ...SETTINGS_CHECKS]) check(cluster, reporterFor(cluster, source))
+    for (const check of [...TOPOLOGY_CHECKS, ...SETTINGS_CHECKS, ...NODE_CHECKS])
+      check(cluster, reporterFor(cluster, source))
   checkFleet(all, source)
   throwIfInvalid(source)
   return all

@@ -29,6 +29,8 @@ export const certificateRecord = {
   member: `${sslDirectory}/member-serials`,
   loadBalancer: '/etc/haproxy/etcd/serials',
 }
+export const certificateRecordOn = ({ role }: { role: string }): string =>
+  certificateRecord[role === 'member' ? role : 'loadBalancer']
 /** The files that can have etcd's settings, one for each `etcd.style`. */
 export const settingsFiles = [configFile, environmentFile, unitFile]
 /** Files that are read only when etcd starts. Key pairs are read at each handshake. */

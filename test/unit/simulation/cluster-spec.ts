@@ -25,6 +25,7 @@ export const cluster = (
 ): ClusterSpec => ({
   name: 'demo',
   authentication: true,
+  ssh: {},
   unmanagedUsers: [],
   members,
   loadBalancers: [],

@@ -1,8 +1,10 @@
 import {
+  address,
   directory,
   domain,
   folderRule,
   GROUP,
+  LOGIN,
   localPath,
   nameRule,
   network,
@@ -132,6 +134,27 @@ const access = section({
       'Whether the client is kube-apiserver. It gets the root role, and files for kubeadm, k0s and kubespray.',
     type: boolean,
   },
+  nodes: {
+    about:
+      'Addresses of the client’s machines. Runs install its files there, and restart it if needed. They may connect through the firewall. Default: you copy its folder yourself.',
+    type: list(address),
+  },
+  ssh: { about: 'Overrides of the cluster’s `ssh` options for the nodes.', type: ssh },
+  directory: {
+    about: 'Directory for the client’s files on its nodes. Patroni and Kubernetes need none.',
+    type: persistentDirectory,
+  },
+  owner: { about: 'User on the nodes that can read the key. Default: root.', type: text('a user', LOGIN) },
+  unit: {
+    about: 'Service on the nodes that restarts after its files change.',
+    type: text('a service such as billing.service', /^\w[\w@:.-]{0,240}$/, name =>
+      name.replace(/(\.service)?$/, '.service'),
+    ),
+  },
+  check: {
+    about: 'Command that root runs on a node after a change. If it fails for 30 s, the node is rolled back.',
+    type: text('a command line'),
+  },
 })
 
 const folders = list(text('a key prefix such as /team-a/', folderRule))
@@ -196,7 +219,7 @@ const cluster = section({
       'Clients by name, each with its program (`patroni`, `apisix`, `kubernetes`), its writable key prefixes, or a map of `write`, `read` and `all`. Only in the map may a prefix end without a slash. 13-client-access writes their certificates and configuration, and revokes clients that you remove. Until it switches authentication on, every client certificate has full access.',
     type: mapOf('client', userRule, shorthand('write', access, shortAccess), 1000),
     example: {
-      'pg-main': { patroni: '/service/' },
+      'pg-main': { patroni: '/service/', nodes: ['10.0.0.41', '10.0.0.42'] },
       production: { kubernetes: true },
       billing: '/billing/',
     },

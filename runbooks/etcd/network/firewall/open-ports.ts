@@ -1,5 +1,5 @@
 import { validAddresses } from '../../../../lib/steps/answers.ts'
-import { type ClusterSpec, type HostSpec, hostsOf, ipAddressesOf } from '../../inventory/cluster.ts'
+import { allNodes, type ClusterSpec, type HostSpec, hostsOf, ipAddressesOf } from '../../inventory/cluster.ts'
 import { isInNetwork } from '../../inventory/formats.ts'
 
 /** An address or a network, with a label for the rule's comment. */
@@ -28,7 +28,7 @@ export const openPorts = (cluster: ClusterSpec, machine: string): OpenPort[] => 
   const peers = sourcesOf(cluster.members.filter(isOther))
   const routers = virtualAddress ? sourcesOf(cluster.loadBalancers.filter(isOther)) : []
   const clients = firewall.clients && [
-    ...sourcesOf(hostsOf(cluster).filter(isOther)),
+    ...sourcesOf([...allNodes(cluster), ...hostsOf(cluster)].filter(isOther)),
     ...(virtualAddress ? [{ address: virtualAddress.address, label: 'virtual IP' }] : []),
     ...listedSources(firewall.clients),
   ]
