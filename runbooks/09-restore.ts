@@ -20,6 +20,7 @@ import { recheck } from '../lib/steps/wait.ts'
 import { RETRY_OR_CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
+import { endPauses } from './etcd/clients/pause.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { remindToStartUnits } from './etcd/cluster/dependent-units.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
@@ -48,6 +49,7 @@ import { cancelGiveUp, giveUp, remainingAfterLoss, resumeOrGiveUp } from './task
 import { SKIPPED_GUARDS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
+import { knownClusters } from './tasks/09-restore/last-primary.ts'
 import { removeOldServers } from './tasks/09-restore/load-balancers.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import { endRestore } from './tasks/09-restore/next-steps.ts'
@@ -59,6 +61,7 @@ import {
   usesScratchEtcd,
 } from './tasks/09-restore/options.ts'
 import { deleteElectionKeys, patroniBefore, runningReplicas } from './tasks/09-restore/patroni.ts'
+import { remindOfReplicas, restartKnownClusters, stopReplicas } from './tasks/09-restore/patroni-nodes.ts'
 import { listBackups } from './tasks/09-restore/preview.ts'
 import { membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
@@ -112,7 +115,7 @@ export default runbook(
     needsEveryHost: true,
     exceptions: SKIPPED_GUARDS,
     // This may be a drill. So a restore never writes to a restic repository, and chooses when to update client folders.
-    skipsAtEnd: [backUpPki, updateClientCredentials],
+    skipsAtEnd: [backUpPki, updateClientCredentials, endPauses],
     extraCommonOptions: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: checkLocalFiles,
     requiredHosts: neededHosts,
@@ -128,7 +131,7 @@ export default runbook(
     if (options.own.get('revision') === 'list') return listHistory(run)
     if (restoresKeys(options)) return restoreKeys(run)
     if (!options.own.has('rehearse')) await remindToStartUnits(cluster.members, 'Restore under Patroni')
-    if (options.own.has('give-up')) return giveUp(run)
+    if (options.own.has('give-up')) return giveUp(run).then(() => remindOfReplicas(cluster))
 
     const remaining = await remainingAfterLoss(run)
     if (remaining.length) return endAfterLoss(run, remaining)
@@ -223,6 +226,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   const unfinished = await notYet('finished', members, marker.newCluster)
   const withLowerQuota = (await inspectMembers(notStarted)).filter(hasLowerQuota)
   const aside = await setAside(run, withOldData, { timestamp: marker.timestamp, kept: 'the snapshot' })
+  await knownClusters(run.cluster, { again: true })
   const patroni = await patroniBefore(run)
 
   // 3. Stop all members. Those that are left out cannot be stopped, so HAProxy must not use them again.
@@ -239,9 +243,10 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   // 6. Apply `access` first, because the old rights work until then. Its problem stops the run only at the end.
   const withoutAccess = await applyAccess(run, members, marker)
   await testNewCluster(run, members, marker)
-  await deleteElectionKeys(run, members, patroni)
+  await deleteElectionKeys(run, patroni.withoutReplicas)
+  const withoutPatroni = marker.mayBeDrill ? [] : await restartKnownClusters(run)
   await enableMembers(run, unfinished)
-  await endRestore(run, members, marker, patroni, [withoutAccess, ...oldServers])
+  await endRestore(run, members, marker, patroni, [...withoutPatroni, withoutAccess, ...oldServers])
 }
 
 async function stopOldCluster(
@@ -265,6 +270,7 @@ async function stopOldCluster(
   const stop = (member: Host) => member.change(options)`${stopMember(member, 1)}`
 
   await change('Disable etcd and pause the backups', members, disable, QUICK)
+  await stopReplicas(run) // only of a Patroni with nodes in the inventory
   // At the same time: a member that runs without quorum accepts requests, and then fails them.
   await change('Stop all members', members, stop, QUICK)
 }

@@ -153,6 +153,7 @@ function harmOfLeaving(run: Run<'clients-updated'>, hosts: Host[]) {
   const { allowDowntime, own } = run.options
   return harmOfStop(run, hosts, {
     purpose: 'removal',
+    pauses: false,
     allowDowntime: allowDowntime || !own.has('clients-updated'),
   })
 }

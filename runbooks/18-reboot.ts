@@ -17,6 +17,7 @@ import { sh, withCleanup } from '../lib/steps/script.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { count, names } from '../lib/util/text.ts'
 import { awaitLocalClients, recordLocalClients, unverifiedClients } from './etcd/clients/local-clients.ts'
+import { endPauses } from './etcd/clients/pause.ts'
 import { dependentsOn } from './etcd/cluster/dependent-units.ts'
 import { inspectMember } from './etcd/cluster/state.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
@@ -216,6 +217,8 @@ async function reboot(run: Run<'upgrade' | 'boot-timeout'>, machine: Host) {
   await run.change(`Reboot ${machine.name}`, [machine], () => whileOutOfService(run, machine, work), {
     timeout,
   })
+  // A paused Patroni does not start its replica on this machine.
+  await endPauses(run)
 }
 
 /** Runs `work` while other machines serve the clients, then waits until this machine is healthy. */

@@ -31,6 +31,9 @@ export const clientNames = ({ access = {} }: ClusterSpec): string[] => Object.ke
 export const usesGateway = ({ patroni, apisix, httpGateway }: Access): boolean =>
   Boolean(patroni ?? apisix ?? httpGateway)
 
+/** Whether runs deliver this folder. */
+export const hasNodes = ({ access }: Pick<ClientFolder, 'access'>): boolean => Boolean(access.nodes?.length)
+
 /** A user has one role: root, or a role with the user's name. */
 export const roleOf = (user: string, { all }: Access): string => (all ? 'root' : user)
 
@@ -84,6 +87,8 @@ const ownerOf = (folder: string): string => folder.replace(/\.before-\w+$/, '')
 
 /** The paths of the folders that the client may use: the last that was handed out, and all later folders. */
 export const versionsInUse = (folder: ClientFolder): string[] => {
+  // Nodes show their own version.
+  if (hasNodes(folder)) return [folder.path]
   const all = [...folder.previous(), folder.path]
   const last = all.findLastIndex(path => existsSync(join(path, HANDED_OUT)))
   return all.slice(Math.max(0, last))

@@ -4,6 +4,7 @@ import { template } from '../config/template.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
 import { type ClientFolder, describeAccess } from './access.ts'
+import { modeOf, tlsFiles, usualOwner } from './installed-files.ts'
 
 // The configuration files in a client's folder.
 
@@ -30,12 +31,17 @@ const PROGRAM_FILES = {
   ],
 }
 
-const clientValues = (cluster: ClusterSpec, { user, access, program }: ClientFolder, password = '') => {
+const clientValues = (cluster: ClusterSpec, folder: ClientFolder, password = '') => {
+  const { user, access, program } = folder
+  const files = tlsFiles(folder)
   const { members, loadBalancers } = endpointsOf(cluster)
   return {
     cluster: cluster.name,
     user,
     program: program ?? '',
+    files: files.map(file => ({ ...file, mode: modeOf(file).slice(1) })),
+    owner: usualOwner(folder),
+    paths: { ca: files[0].path, certificate: files[1].path, key: files[2].path },
     // APISIX, and some versions of Patroni, do not start with a password while authentication is off.
     password: cluster.authentication ? password : '',
     httpGateway: access.httpGateway === true,

@@ -141,10 +141,19 @@ const writeFolder = async (run: Run, { folder, ...change }: FolderChange) => {
   await changeLocally(`Write the folder of ${folder.user}`, change.work, {
     notes: [{ host: 'here', what, how: change.how }],
   })
+  if (run.options.dryRun)
+    cluster.plannedFolders = new Map(cluster.plannedFolders).set(folder.user, change.planned)
 }
 
 /** Why a folder must be written, and the function that writes it. */
-type FolderChange = { folder: ClientFolder; how: string; work: () => Promise<void>; losses?: Loss[] }
+type FolderChange = {
+  folder: ClientFolder
+  how: string
+  work: () => Promise<void>
+  losses?: Loss[]
+  /** Its files for the rest of a dry run, which issues no certificate. */
+  planned: Record<string, string>
+}
 
 /** Leaves out the folders that are up to date. */
 export const folderChanges = (cluster: ClusterSpec, folders: ClientFolder[]): FolderChange[] => {
@@ -172,7 +181,14 @@ const folderChange = (
         [folder.key]: revealKey(key),
       })
     }
-    return { folder, how, work, losses: source.losses?.(textOf(folder.certificate)) }
+    const newPair = Object.fromEntries([folder.certificate, folder.key].map(path => [basename(path), 'new']))
+    return {
+      folder,
+      how,
+      work,
+      planned: { ...texts, ...(!keep && newPair) },
+      losses: source.losses?.(textOf(folder.certificate)),
+    }
   }
 
   const reason = source.why(textOf(folder.certificate))

@@ -66,6 +66,14 @@ const loginError = (member: Host, user: string, password: Secret | string): Prom
     async () => (await member.$`login_error ${user} ${upload(password)}`).stdout,
   )
 
+/** A user may lack the right to read the key of the test. */
+const accepts = async (member: Host, user: string, password?: Secret): Promise<boolean> =>
+  password !== undefined && /^\s*$|permission denied/.test(await loginError(member, user, password))
+
+/** Whether etcd accepts the password of the folder. Ask only while authentication is on. */
+export const acceptsPassword = (member: Host, folder: ClientFolder) =>
+  accepts(member, folder.user, passwordOf(folder))
+
 /** Those of `items` whose login passes `test`. */
 const filterByLogin = async <Item>(member: Host, items: Item[], test: (item: Item) => Promise<boolean>) => {
   const found = await inParts(member.cluster, ['tested', 'logins'], items, part =>
@@ -126,9 +134,5 @@ export const formerPassword = (folder: ClientFolder): Secret | undefined => {
 }
 
 /** Whether etcd still accepts the `formerPassword`. Ask only while authentication is on. */
-export const acceptsFormerPassword = async (member: Host, folder: ClientFolder): Promise<boolean> => {
-  const password = formerPassword(folder)
-  return (
-    password !== undefined && /^\s*$|permission denied/.test(await loginError(member, folder.user, password))
-  )
-}
+export const acceptsFormerPassword = (member: Host, folder: ClientFolder) =>
+  accepts(member, folder.user, formerPassword(folder))

@@ -40,7 +40,7 @@ type Value = Partial<Record<'pause' | 'retry_timeout' | 'version' | 'role' | 'st
 }
 
 /** A client chooses its keys and values. Only a short, plain prefix becomes an argument or advice. */
-const isPlainPrefix = (prefix: string): boolean => /^\/[\p{L}\p{N}_.@+=~ /-]{0,199}$/u.test(prefix)
+export const isPlainPrefix = (prefix: string): boolean => /^\/[\p{L}\p{N}_.@+=~ /-]{0,199}$/u.test(prefix)
 
 /** Ignores objects and arrays, which can be nested too deeply to print. */
 const matching = (value: unknown, form: RegExp) =>

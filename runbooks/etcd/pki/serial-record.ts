@@ -7,7 +7,7 @@ import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/ho
 import type { Run } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { hostsOf } from '../inventory/cluster.ts'
-import { certificateRecord } from '../inventory/paths.ts'
+import { certificateRecord, certificateRecordOn } from '../inventory/paths.ts'
 import { CA_KINDS, type CaKind, isExternalCa } from './ca.ts'
 import { inspectCertificate, splitPem } from './certificate.ts'
 import { installedCertificates } from './host-certificates.ts'
@@ -38,7 +38,7 @@ const limitFor = (cluster: Cluster, entries: number): number =>
 
 /** The record that one host has. A record that is too long is cut after its first surplus entry. */
 export const recordOn = async (host: Host) => {
-  const text = (await host.text(certificateRecord[host.role])) ?? ''
+  const text = (await host.text(certificateRecordOn(host))) ?? ''
   const limit = limitFor(host.cluster, text.split('\n', MAX_ENTRIES + 2).length)
   return parseRecord(text.split('\n', limit + 2).join('\n'))
 }
@@ -50,7 +50,7 @@ const serialsOnDisk = async (host: Host): Promise<string[]> => {
   if (host.unreachable) return []
   const { current, previous } = await gather({
     current: installedCertificates(host),
-    previous: host.output(`cat ${dirname(certificateRecord[host.role])}/.*-*/tls.crt`),
+    previous: host.output(`cat ${dirname(certificateRecordOn(host))}/.*-*/tls.crt`),
   })
   return [...Object.values(current), ...splitPem(previous ?? '').slice(0, MAX_PREVIOUS)]
     .flatMap(pem => inspectCertificate(pem ?? '') ?? [])
@@ -139,7 +139,7 @@ export const recordCertificateSerials = async (
   await saveRevocations(run)
 
   await ensure('Record the serial numbers on every host', reachable(hosts), async host => {
-    const path = certificateRecord[host.role]
+    const path = certificateRecordOn(host)
     const [own, directory] = await Promise.all([serialsOf(host), host.file(dirname(path))])
     const ownSerials = new Set(own)
     const entries = [...all, ...cas]

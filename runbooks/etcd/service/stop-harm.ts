@@ -12,6 +12,8 @@ type Stop = {
   purpose?: 'restart' | 'removal' | 'repair'
   /** Accepts a demotion of PostgreSQL. The default is --allow-downtime. */
   allowDowntime?: boolean
+  /** False if the caller does not call `pauseBeforeStop`. */
+  pauses?: boolean
   /** The serving members that stop, if the inventory does not list them. `hosts` then has those that ssh reaches. */
   unlisted?: { name: string }[]
 }
@@ -36,7 +38,7 @@ const asRefusal = async (found: Promise<Problem | undefined>) => {
 export async function harmOfStop(
   { cluster, options }: Pick<Run, 'cluster' | 'options'>,
   hosts: Host[],
-  { purpose = 'restart', allowDowntime = options.allowDowntime, unlisted }: Stop = {},
+  { purpose = 'restart', allowDowntime = options.allowDowntime, pauses, unlisted }: Stop = {},
 ): Promise<Problem[]> {
   if (purpose === 'repair') return allProblems(dependentUnits(hosts))
   const members = await inspectMembers(hosts.filter(({ role }) => role === 'member'))
@@ -51,12 +53,12 @@ export async function harmOfStop(
     dependentUnits(hosts.filter(({ role }) => role !== 'member')),
     isRestart && up.length === members.length && brokenClients(cluster, hosts).map(asRefusal),
     (unlisted ?? up).length > 0 &&
-      demotionRisk(await inspect(cluster), allowDowntime, unlisted ? undefined : up),
+      demotionRisk(await inspect(cluster), allowDowntime, { stopping: unlisted ? undefined : up, pauses }),
   ])
 }
 
 /** The second check, inside the step of a restart. It can take a while, so the check of quorum must follow. @throws Problem exit 5 */
-export async function recheckHarm(run: Run, hosts: Host[]): Promise<void> {
-  await recheck(run.cluster, () => harmOfStop(run, hosts))
+export async function recheckHarm(run: Run, hosts: Host[], stop?: Stop): Promise<void> {
+  await recheck(run.cluster, () => harmOfStop(run, hosts, stop))
   run.cluster.facts.clear()
 }

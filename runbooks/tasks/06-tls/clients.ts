@@ -2,9 +2,10 @@ import { warning } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { haproxyService, haproxySettings } from '../../07-haproxy.ts'
-import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
+import { clientFolders, hasNodes, usesGateway } from '../../etcd/clients/access.ts'
+import { requireCurrentNodes } from '../../etcd/clients/nodes/ready.ts'
 import { SEE_RESTART } from '../../etcd/clients/patroni.ts'
-import { folderNames, updateFolders } from '../../etcd/clients/update-folders.ts'
+import { deliverFolders, folderNames, updateFolders } from '../../etcd/clients/update-folders.ts'
 import { inspectMember } from '../../etcd/cluster/state.ts'
 import { hasHaproxy } from '../../etcd/network/haproxy.ts'
 
@@ -23,8 +24,17 @@ export async function currentPhase(host: Host) {
 
 /** Clients need their certificates while the members still serve http. 13-client-access works only afterwards. */
 export async function createClientCredentials(run: Run) {
-  const folders = clientFolders(run.cluster)
-  if (!folders.length || !(await updateFolders(run, folders)) || run.options.dryRun) return
+  const all = clientFolders(run.cluster)
+  if (!all.length) return
+  const isWritten = await updateFolders(run, all)
+  if (isWritten) await deliverFolders(run)
+  await requireCurrentNodes(
+    run,
+    'Check that the nodes of the clients use https',
+    'the members still serve plain http',
+  )
+  const folders = all.filter(folder => !hasNodes(folder))
+  if (!folders.length || !isWritten || run.options.dryRun) return
   const steps = [
     'Switch each client to https, as its README.md shows, and restart the client.',
     folders.some(({ access }) => usesGateway(access)) &&

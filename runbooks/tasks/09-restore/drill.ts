@@ -2,6 +2,7 @@ import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { backupTimer } from '../../etcd/inventory/paths.ts'
+import { knownClusters } from './last-primary.ts'
 import type { RestoreRun } from './options.ts'
 
 /**
@@ -15,7 +16,9 @@ export async function mayBeDrill({ cluster, options }: RestoreRun, { manifest }:
   if ((await hostsWhere(reachable(cluster.members), hasBackups)).length) return false
   const others = (await allBackups(cluster)).map(backup => backup.manifest)
   const ofCluster = [manifest, ...others.filter(({ clusterId }) => clusterId === manifest?.clusterId)]
-  return !cluster.members.some(({ address }) => ofCluster.some(one => one?.address === address))
+  if (cluster.members.some(({ address }) => ofCluster.some(one => one?.address === address))) return false
+  // In a drill, the nodes of Patroni still reach their own etcd.
+  return !(await knownClusters(cluster)).length
 }
 
 export const AFTER_DRILL =

@@ -2,6 +2,7 @@ import { listOption, notice, Problem, runbookCommand, warning } from '../../../l
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
+import { undelivered } from '../../etcd/clients/nodes/deliver.ts'
 import { updateClientCredentials } from '../../etcd/clients/update-folders.ts'
 import { mustStayOff } from '../../etcd/health/left-out.ts'
 import { AFTER_DRILL } from './drill.ts'
@@ -21,15 +22,25 @@ export async function endRestore(
   undone: (Problem | undefined)[],
 ) {
   const problems = undone.filter(problem => problem !== undefined)
-  if (run.options.dryRun) return mayBeDrill ? run.suggest([]) : updateClientCredentials(run)
+  if (run.options.dryRun) return mayBeDrill ? run.suggest([]) : updateOtherClients(run)
   const steps = mayBeDrill ? AFTER_DRILL : await stepsForClients(run, members, patroni, problems)
-  if (!problems[0]) return run.suggest(steps)
-  throw new Problem(problems[0].exit, problems.map(({ message }) => message).join('\n'), {
-    ...problems[0].details,
+  const ofNodes = undelivered(run.cluster)
+  const all = [...problems, ...(ofNodes ? [ofNodes] : [])]
+  if (!all[0]) return run.suggest(steps)
+  throw new Problem(all[0].exit, all.map(({ message }) => message).join('\n'), {
+    ...all[0].details,
     state: 'the data is restored, and the cluster serves. Do not repeat the restore',
-    next: [...run.cluster.reminders.values(), steps],
+    next: [
+      ...run.cluster.reminders.values(),
+      steps,
+      ofNodes && ['When the nodes are repaired, deliver their files:', runbookCommand('13-client-access')],
+    ],
   })
 }
+
+/** Patroni has its own order. */
+const updateOtherClients = (run: RestoreRun) =>
+  updateClientCredentials(run, folder => folder.program !== 'patroni')
 
 async function stepsForClients(
   run: RestoreRun,
@@ -46,7 +57,7 @@ async function stepsForClients(
     isUsed && warning('Patroni needs a restart: see “Restore under Patroni” in docs/restore.md'),
     clientsToRestart(cluster),
   )
-  await updateClientCredentials(run)
+  await updateOtherClients(run)
   return [
     absent.length > 0 && mustStayOff(absent),
     problems.map(({ details }) => details.next),

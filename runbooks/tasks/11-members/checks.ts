@@ -1,6 +1,7 @@
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { strandedClients } from '../../etcd/clients/endpoints.ts'
+import { followNewEndpoints } from '../../etcd/clients/nodes/ready.ts'
 import { tooLittleSpace, WAL_FILES } from '../../etcd/cluster/disk-space.ts'
 import { unlistedVoters } from '../../etcd/cluster/liveness.ts'
 import { inventoryQuota, largestDatabase, overQuota } from '../../etcd/cluster/quota.ts'
@@ -40,14 +41,16 @@ export async function checkCapacity({ cluster, members, check }: Run, replaced?:
   )
 }
 
-/** No client loses its last endpoint with the `leaving` hosts, and their stop harms no client. */
-export async function checkClients(run: Run<'clients-updated'>, leaving: Host[]) {
+/** No client loses its last endpoint with the `leaving` hosts, and their stop harms no client. `isDelivered`: the nodes have their new endpoints. */
+export async function checkClients(run: Run<'clients-updated'>, leaving: Host[], isDelivered = false) {
   const { cluster, options, check, checkRealRun } = run
   const isUpdated = options.own.has('clients-updated')
   const state = await inspect(cluster)
   await check(
     'Check that every client keeps an endpoint',
-    strandedClients(cluster, leaving, isUpdated),
+    strandedClients(cluster, leaving, isUpdated, () =>
+      followNewEndpoints(cluster, isDelivered && !options.dryRun),
+    ),
     !isUpdated && leaving.map(host => unseenClients(state, host)),
   )
   // Also after a move: the old etcd exits at its removal.

@@ -1,10 +1,12 @@
 import { relative } from 'node:path'
 import { type Advice, paste, runbookCommand } from '../../../lib/errors/advice.ts'
-import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { firstFailure, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { listedFew } from '../../../lib/util/text.ts'
-import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
+import { type ClientFolder, clientFolders, hasNodes, usesGateway } from '../../etcd/clients/access.ts'
 import { accessLine, leadsTo } from '../../etcd/clients/namespace.ts'
+import { foldersWithNodes, readNodes } from '../../etcd/clients/nodes/delivery.ts'
+import { nodesOfPatroni, notCurrent, unlistedNodes } from '../../etcd/clients/nodes/ready.ts'
 import { canDemote } from '../../etcd/clients/patroni.ts'
 import {
   OTHER_UNIT,
@@ -35,19 +37,29 @@ export type DetectedClient = {
   /** Its folder, relative to the inventory. Undefined if no entry under `access` fits. */
   folder?: string
   patroni?: Patroni
+  /** Whether runs deliver its folder. */
+  hasNodes: boolean
 }
 
 /** `Patroni (/service/main/) and APISIX (/apisix/)` */
 export const describeClients = (clients: DetectedClient[]): string =>
   listedFew(clients.map(({ program, prefix }) => `${TITLES[program]} (${prefix})`))
 
-const folderFor = (cluster: ClusterSpec, program: DetectedClient['program'], prefix: string) => {
-  const fits = ({ access }: ClientFolder) =>
-    program === 'kubernetes' ? access.kubernetes : leadsTo(access, program, prefix)
-  const paths = clientFolders(cluster)
-    .filter(fits)
-    .map(({ path }) => relative(cluster.inventory.directory, path))
-  return paths.join(' or ') || undefined
+const clientAt = (
+  cluster: ClusterSpec,
+  program: DetectedClient['program'],
+  prefix: string,
+): DetectedClient => {
+  const folders = clientFolders(cluster).filter(({ access }) =>
+    program === 'kubernetes' ? access.kubernetes : leadsTo(access, program, prefix),
+  )
+  const paths = folders.map(({ path }) => relative(cluster.inventory.directory, path))
+  return {
+    program,
+    prefix,
+    folder: paths.join(' or ') || undefined,
+    hasNodes: folders.length > 0 && folders.every(hasNodes),
+  }
 }
 
 /** `unread` is a warning if clients may be missing. */
@@ -56,11 +68,8 @@ export const detectClients = async (
 ): Promise<{ clients: DetectedClient[]; unread?: Problem }> => {
   const { apisix, kubernetes } = await findPrefixes(member)
   const { clusters, unread } = await findPatroni(member)
-  const client = (program: DetectedClient['program'], prefix: string) => ({
-    program,
-    prefix,
-    folder: folderFor(member.cluster, program, prefix),
-  })
+  const client = (program: DetectedClient['program'], prefix: string) =>
+    clientAt(member.cluster, program, prefix)
   const clients = [
     ...clusters.map(patroni => ({ ...client('patroni', patroni.prefix), patroni })),
     ...apisix.map(prefix => client('apisix', prefix)),
@@ -81,7 +90,13 @@ const accessLines = (clients: DetectedClient[]): Advice => {
 export const wouldBeLockedOut = async (member: Host, isUpdated: boolean): Promise<Problem | undefined> => {
   const { clients, unread } = await detectClients(member)
   if (isUpdated) return notPaused(clients)
-  if (!unread) return notListed(clients) ?? (await notPrepared(member, clients)) ?? notPaused(clients)
+  if (!unread)
+    return (
+      notListed(clients) ??
+      (await nodesNotReady(member, clients)) ??
+      (await notPrepared(member, clients)) ??
+      notPaused(clients)
+    )
   return refused(unread.message, {
     because: unread.details.because,
     state,
@@ -123,17 +138,34 @@ export const inOtherNamespace = async (member: Host): Promise<Problem | undefine
   })
 }
 
+/** A node that no run reaches would be locked out. */
+const nodesNotReady = async ({ cluster }: Host, clients: DetectedClient[]) => {
+  const check = async ({ program, prefix }: DetectedClient) => {
+    const folders = foldersWithNodes(cluster).filter(folder => folder.program === program)
+    const nodes = await (program === 'patroni'
+      ? nodesOfPatroni(cluster, prefix)
+      : readNodes(cluster, folders))
+    return nodes.map(notCurrent).find(Boolean) ?? (program === 'patroni' && unlistedNodes(cluster, prefix))
+  }
+  const problem = await firstFailure(clients.filter(client => client.hasNodes).map(check))
+  return problem && refused(problem.message, { ...problem.details, state })
+}
+
 /** Whether a program can watch Patroni's keys without writing any, as vip-manager and confd do. */
 const mayHaveWatchers = async (member: Host, clients: DetectedClient[]) => {
   const clusters = clients.flatMap(({ patroni }) => patroni ?? [])
   if (!clusters.length) return false
   const streams = await countWatchStreams(await inspect(member.cluster))
-  return streams === undefined || streams > clusters.flatMap(({ nodes }) => nodes).length
+  const delivered = (await readNodes(member.cluster)).map(
+    ({ delivery }) => delivery?.patroni?.vipManagers ?? 0,
+  )
+  const known = delivered.reduce((sum, count) => sum + count, clusters.flatMap(({ nodes }) => nodes).length)
+  return streams === undefined || streams > known
 }
 
 /** The gRPC clients, which can get their login before the switch. */
 const notPrepared = async (member: Host, clients: DetectedClient[]) => {
-  const kubernetes = clients.find(({ program }) => program === 'kubernetes')
+  const kubernetes = clients.find(({ program, hasNodes }) => program === 'kubernetes' && !hasNodes)
   const hasWatchers = await mayHaveWatchers(member, clients)
   if (!kubernetes && !hasWatchers) return
   const folders = listedFew([...new Set(clients.flatMap(({ patroni, folder }) => (patroni && folder) ?? []))])
@@ -157,7 +189,7 @@ const notPrepared = async (member: Host, clients: DetectedClient[]) => {
 }
 
 const notPaused = (clients: DetectedClient[]) => {
-  const active = clients.filter(({ patroni }) => patroni && canDemote(patroni))
+  const active = clients.filter(({ patroni, hasNodes }) => patroni && canDemote(patroni) && !hasNodes)
   if (!active.length) return
   return refused(`${describeClients(active)} must be paused on every node before authentication is on`, {
     because: DEMOTES,
@@ -207,13 +239,15 @@ export const needsPassword = ({ inventory }: ClusterSpec, { user, path, program 
 export const needPasswords = (cluster: ClusterSpec, detected: DetectedClient[]): Problem[] =>
   clientFolders(cluster).flatMap(one => {
     const folder = relative(cluster.inventory.directory, one.path)
-    if (!usesGateway(one.access) || detected.some(client => client.folder === folder)) return []
+    if (!usesGateway(one.access) || hasNodes(one) || detected.some(client => client.folder === folder))
+      return []
     return needsPassword(cluster, one)
   })
 
 /** What a client still needs once authentication is on. `isNew`: this run has switched it on. */
 export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem | undefined => {
   const { program, prefix, folder, patroni } = client
+  if (client.hasNodes) return
   const name = describeClients([client])
   const configure = folder
     ? `follow the README.md in ${folder}`

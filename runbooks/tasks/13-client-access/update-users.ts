@@ -1,19 +1,21 @@
 import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
+import { type ClientFolder, clientFolders, hasNodes, usesGateway } from '../../etcd/clients/access.ts'
 import {
   formerPassword,
   hasChangedPassword,
   passwordWouldBeLogged,
   withRejectedPassword,
 } from '../../etcd/clients/passwords.ts'
+import { deliverFolders } from '../../etcd/clients/update-folders.ts'
 import { fitsCommandLine, isAuthEnabled } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { endWatches } from '../../etcd/service/revoke.ts'
 import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
 import { needsPassword, wouldDemote } from './lockout.ts'
 import { confirmLosses, lossesOf } from './losses.ts'
+import { pauseUntilDelivery } from './pause.ts'
 import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
 
 // The steps that change users and roles. Their commands are in user-resources.ts.
@@ -53,9 +55,13 @@ export async function updateUsers(
   if (!isRestored && !options.own.has('clients-updated'))
     await check(
       'Check that no password is replaced',
-      withPassword.map(folder => rejected?.has(folder.user) && wouldReplacePassword(folder)),
+      withPassword.map(
+        folder =>
+          rejected?.has(folder.user) && (run.isIncluded || !hasNodes(folder)) && wouldReplacePassword(folder),
+      ),
     )
-  if (!options.allowDowntime) await stopIf(wouldDemote(member, replaced))
+  const byHand = replaced.filter(folder => !hasNodes(folder))
+  if (!options.allowDowntime) await stopIf(wouldDemote(member, byHand))
 
   const losses = [
     ...(hasAuth ? await lossesOf(member, await allUsers(member, planned(run, agreed))) : []),
@@ -65,8 +71,11 @@ export async function updateUsers(
     })),
   ]
   await confirmLosses(run, member, losses, agreed)
+  if (!options.allowDowntime) await pauseUntilDelivery(run, replaced)
   await ensure('Update users and roles', [member], host => allUsers(host, planned(run, agreed)))
-  if (!options.dryRun) await report(replaced.map(folder => needsPassword(cluster, folder)))
+  // These clients are locked out now.
+  await deliverFolders(run, replaced.filter(hasNodes))
+  if (!options.dryRun) await report(byHand.map(folder => needsPassword(cluster, folder)))
   await discardPasswords(run, member, withOldPassword)
   if (losses.length) await endWatches(run)
 }
@@ -79,7 +88,7 @@ function wouldReplacePassword(folder: ClientFolder) {
     next: [
       'If a colleague has changed the password, get the current pki/.',
       'To set the password of the folder:',
-      runbookCommand('13-client-access', '--clients-updated'),
+      runbookCommand('13-client-access', !hasNodes(folder) && '--clients-updated'),
       !hasChangedPassword(folder) &&
         `Or keep the current password, but only if no former operator knows it. Copy it from the client's configuration into ${folder.path}/password. Then run this again.`,
     ],

@@ -16,7 +16,7 @@ const functions = functionsOf(
 const READERS = [
   /:|\[|break|cd|command -v|continue|echo|exit|false|printf|read|return|set|shift|test|true|unset|wait/,
   /base64|cat|cut|df|du|fold|grep|head|ls|md5sum|od|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
-  /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -u|ss -H[elntp]+|sshd -[tT]|systemd-detect-virt/,
+  /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -(u|gn)|ss -H[elntp]+|sshd -[tT]|systemd-detect-virt/,
   /awk(?!.*(system\(|print[^}\n]*[>|]))/,
   /find(?!.* -(delete|exec|fprint|ok))/,
   /sed(?!.* (-\w*i|--in-place))/,
@@ -29,7 +29,7 @@ const READERS = [
   /setpriv( --\S+)+ (true|test)/,
   /dd(?!.* of=)/,
   /openssl dgst -sha256 -r \S+$/,
-  /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url$)|unshare --\w+ true$/,
+  /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url$|-gsk .* -o \/dev\/null .* \$1$)|unshare --\w+ true$/,
   // The paths of etcd and of the firewall program.
   /\$VALUE (--version|check)$/,
 ].map(({ source }) => new RegExp(`^(${source})( |$)`, 's'))
@@ -40,7 +40,7 @@ const WRAPPERS: Record<string, number> = { exec: 0, timeout: 1, xargs: 1, http_g
 /** These pass their arguments to etcdctl. So does `"$@" WORDS`. */
 const ETCDCTL = /^(etcdctl(_at|_over|_with)?|scratch_etcdctl|\$@)$/
 const ETCDCTL_READ =
-  /^(get|alarm list|auth status|endpoint (status|health|hashkv)|member list|(user|role|\$kind) (list|get))( |$)/
+  /^(get|alarm list|lease timetolive|auth status|endpoint (status|health|hashkv)|member list|(user|role|\$kind) (list|get))( |$)/
 
 /** The session's directory goes away with the run. */
 const HARMLESS_TARGET = /^(\/dev\/null$|\/dev\/tcp\/|\$SESSION\/)/

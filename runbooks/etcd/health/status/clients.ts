@@ -3,7 +3,7 @@ import { basename, join } from 'node:path'
 import { runbookCommand } from '../../../../lib/errors/problem.ts'
 import { textOf } from '../../../../lib/resources/local-files.ts'
 import { attempt } from '../../../../lib/util/functions.ts'
-import { type ClientFolder, clientFolders, versionsInUse } from '../../clients/access.ts'
+import { type ClientFolder, clientFolders, hasNodes, versionsInUse } from '../../clients/access.ts'
 import { confirmHandOut, folderNames } from '../../clients/update-folders.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { hasProvidedCertificates } from '../../pki/ca.ts'
@@ -54,7 +54,7 @@ export function* expiringClients(cluster: ClusterSpec, now: Date): Findings {
         current.issuer
           ? `${RENEW_ISSUER}.`
           : isProvided && `put a new certificate from your CA into ${cluster.pki.from}.`,
-        'Renew the folder, then hand it out:',
+        hasNodes(folder) ? 'Renew it:' : 'Renew the folder, then hand it out:',
         RENEW,
       ])
     else

@@ -3,7 +3,7 @@
 # APISIX cannot verify IP addresses. For those, tls.sni must be a name in every member's server certificate.
 apisix:
   ssl:
-    ssl_trusted_certificate: /usr/local/apisix/conf/etcd/ca.crt
+    ssl_trusted_certificate: {{ paths.ca }}
 deployment:
   etcd:
     host:
@@ -16,8 +16,8 @@ deployment:
     password: {{ password | yaml }}
     {% endif %}
     tls:
-      cert: /usr/local/apisix/conf/etcd/{{ user }}.crt
-      key: /usr/local/apisix/conf/etcd/{{ user }}.key
+      cert: {{ paths.certificate }}
+      key: {{ paths.key }}
       verify: true
       {% if hasIpAddresses %}
       sni: localhost

@@ -1,6 +1,6 @@
 {% # Source: k0s's type ExternalCluster. %}
 # k0s does not run kube-apiserver as root. After k0s install, run this once:
-# chown kube-apiserver /etc/kubernetes/pki/apiserver-etcd-client.key
+# chown kube-apiserver {{ paths.key }}
 apiVersion: k0s.k0sproject.io/v1beta1
 kind: ClusterConfig
 metadata:
@@ -16,6 +16,6 @@ spec:
           {% endfor %}
         # An existing cluster keeps its etcdPrefix. k0s does not start without one, so a new cluster needs this line:
         # etcdPrefix: /registry
-        caFile: /etc/kubernetes/pki/etcd/ca.crt
-        clientCertFile: /etc/kubernetes/pki/apiserver-etcd-client.crt
-        clientKeyFile: /etc/kubernetes/pki/apiserver-etcd-client.key
+        caFile: {{ paths.ca }}
+        clientCertFile: {{ paths.certificate }}
+        clientKeyFile: {{ paths.key }}

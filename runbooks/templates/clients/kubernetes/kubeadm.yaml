@@ -7,6 +7,6 @@ etcd:
       {% for url in memberUrls %}
       - {{ url | yaml }}
       {% endfor %}
-    caFile: /etc/kubernetes/pki/etcd/ca.crt
-    certFile: /etc/kubernetes/pki/apiserver-etcd-client.crt
-    keyFile: /etc/kubernetes/pki/apiserver-etcd-client.key
+    caFile: {{ paths.ca }}
+    certFile: {{ paths.certificate }}
+    keyFile: {{ paths.key }}

@@ -10,13 +10,13 @@ patroni_etcd_hosts:
     port: {{ port }}
   {% endfor %}
 patroni_etcd_protocol: https
-patroni_etcd_cacert: /etc/patroni/etcd/ca.crt
-patroni_etcd_cert: /etc/patroni/etcd/{{ user }}.crt
-patroni_etcd_key: /etc/patroni/etcd/{{ user }}.key
+patroni_etcd_cacert: {{ paths.ca }}
+patroni_etcd_cert: {{ paths.certificate }}
+patroni_etcd_key: {{ paths.key }}
 {% if password %}
 patroni_etcd_username: {{ user | yaml }}
 patroni_etcd_password: {{ password | yaml }}
 {% endif %}
-confd_etcd_tls_dir: /etc/patroni/etcd
+confd_etcd_tls_dir: {{ paths.ca | remove_last: '/ca.crt' }}
 confd_etcd_client_cert: {{ user }}.crt
 confd_etcd_client_key: {{ user }}.key

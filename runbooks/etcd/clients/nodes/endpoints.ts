@@ -1,0 +1,58 @@
+import { type Problem, refused } from '../../../../lib/errors/problem.ts'
+import { validUrls } from '../../../../lib/steps/answers.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { linesOf } from '../../../../lib/util/text.ts'
+import { hostIn } from '../../cluster/member-list.ts'
+import { inspect } from '../../cluster/state.ts'
+import { type HostSpec, hostsOf } from '../../inventory/cluster.ts'
+import type { ClientFolder } from '../access.ts'
+
+// Which hosts the endpoints on a node lead to.
+
+const LOOPBACK = /^(127\.|::1$|localhost$)/
+
+export type Endpoint = { host: string; port: string }
+
+/** Leaves out the entries that are neither a URL nor `host:port`. Loopback becomes the node's address. */
+export const parseEndpoints = (node: Host, entries: string[]): Endpoint[] =>
+  validUrls(entries.map(entry => `etcd://${entry.trim().replace(/^\w+:\/\/|\/$/g, '')}`)).map(url => {
+    const host = hostIn(url).toLowerCase()
+    return { host: LOOPBACK.test(host) ? node.address : host, port: new URL(url).port || '2379' }
+  })
+
+/** The addresses and names at which clients can reach a host. */
+export const namesOf = ({ address, addresses, name, hostname }: HostSpec): string[] =>
+  [address, ...addresses, name, hostname ?? []].flat()
+
+/**
+ * The node uses a running etcd that is not this cluster, as in a drill with a copy of the inventory.
+ * With this cluster's endpoints, a client would lose its keys, and Patroni would start a second primary.
+ */
+export const usesOtherEtcd = async (
+  node: Host,
+  { user }: ClientFolder,
+  entries: string[],
+): Promise<Problem | undefined> => {
+  const state = await inspect(node.cluster)
+  // The member list also has the old members of a move.
+  const listed = state.lists.flatMap(({ members }) =>
+    members.flatMap(({ clientUrls }) => clientUrls.map(hostIn)),
+  )
+  const own = new Set([...hostsOf(state).flatMap(namesOf), state.virtualAddress?.address, ...listed])
+  const endpoints = parseEndpoints(node, entries)
+  if (endpoints.some(({ host }) => own.has(host) && host !== node.address) || !endpoints.length) return
+  if (own.has(node.address) && endpoints.some(({ host }) => host === node.address)) return
+
+  const probe = async ({ host, port }: Endpoint) => {
+    const hosts = host === node.address ? [host, 'localhost'] : [host]
+    const answers = hosts.map(one => node.output(sh`addresses_if_open ${one} ${port} || read_failed bash`))
+    return linesOf((await Promise.all(answers)).join('\n'))
+  }
+  const answers = await Promise.all(endpoints.map(probe))
+  if (!answers.flat().length || answers.flat().some(address => own.has(address))) return
+  return refused(`${user} on ${node.name} uses another etcd, which still answers`, {
+    because: `none of its endpoints is a host of ${state.name}. With new endpoints, the client would lose its keys`,
+    next: 'in a drill, remove nodes from the inventory. If that etcd is replaced by this cluster, stop it. Then run the same command again',
+  })
+}

@@ -1,0 +1,170 @@
+import { isIP } from 'node:net'
+import { dirname } from 'node:path'
+import { firstFailure, paste, refused } from '../../../../lib/errors/problem.ts'
+import { isPath } from '../../../../lib/steps/answers.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { waitFor } from '../../../../lib/steps/wait.ts'
+import { linesOf } from '../../../../lib/util/text.ts'
+import type { Flags } from '../../config/etcd-yaml.ts'
+import { readFlags } from '../../config/formats.ts'
+import { url } from '../../inventory/formats.ts'
+import type { ClientFolder } from '../access.ts'
+import { tlsFiles } from '../installed-files.ts'
+import { namesOf, parseEndpoints } from './endpoints.ts'
+import { folderFiles, folderText, otherUse, realPath, requireNoOtherUse } from './files.ts'
+import type { Layout, LayoutOf, NodeFile } from './layout.ts'
+import { findPrograms, type Program, unknownLayout } from './programs.ts'
+
+// kube-apiserver gets its files where its flags have them. It loads a new certificate, but reads its CA only at startup.
+// No run edits a flag: kubeadm, kubespray and k0s would write it again.
+
+const NAME = 'kube-apiserver'
+const FILE_FLAGS = ['etcd-cafile', 'etcd-certfile', 'etcd-keyfile']
+/** Twice a second. */
+const READY_TRIES = 240
+
+/** --etcd-servers is a list, so each further flag adds endpoints. */
+const serversOf = ({ command }: Program): string[] =>
+  command.flatMap((word, at) =>
+    word.startsWith('--etcd-servers')
+      ? (readFlags(['', word, command[at + 1] ?? ''])['etcd-servers']?.split(',') ?? [])
+      : [],
+  )
+
+/** The servers are all members, or load balancers, or the etcd on this machine. */
+const hasRightServers = (node: Host, servers: string[]): boolean => {
+  const { members, loadBalancers, virtualAddress, etcd, haproxy } = node.cluster
+  const endpoints = parseEndpoints(node, servers)
+  const ofMembers = members.map(member => namesOf(member).map(name => `${name} ${etcd.clientPort}`))
+  const ofBalancers = [...loadBalancers.flatMap(namesOf), virtualAddress?.address].map(
+    name => `${name} ${haproxy.port}`,
+  )
+  const used = endpoints.map(({ host, port }) => `${host} ${port}`)
+  if (!used.length || !servers.every(server => server.startsWith('https://'))) return false
+  if (!used.every(one => ofMembers.flat().includes(one) || ofBalancers.includes(one))) return false
+  return (
+    used.some(one => ofBalancers.includes(one)) ||
+    ofMembers.every(names => names.some(name => used.includes(name))) ||
+    endpoints.every(({ host }) => host === node.address)
+  )
+}
+
+/** The paths in the flags, if a delivery can replace these files. */
+const replaceablePaths = async (node: Host, folder: ClientFolder, { pid }: Program, flags: Flags) => {
+  const isReplaceable = async (path = '') =>
+    (await node.output(sh`sees_directory ${pid} ${dirname(path)}`)) !== undefined &&
+    (await node.file(path))?.type === 'file'
+  const paths = await Promise.all(FILE_FLAGS.map(flag => realPath(node, flags[flag])))
+  if (!paths.every(path => path !== undefined)) return
+  const seen = await Promise.all(
+    FILE_FLAGS.map(flag => node.output(sh`sees_directory ${pid} ${dirname(flags[flag]!)}`)),
+  )
+  if (seen.includes(undefined) || !(await Promise.all(paths.map(isReplaceable))).every(Boolean)) return
+  return (await otherUse(node, folder, paths)) ? undefined : paths
+}
+
+/** The words for `is_ready`. Without anonymous requests, the certificate for the kubelets can read /readyz. */
+const readyzOf = (flags: Flags): string[] => {
+  const { 'bind-address': bind = '', 'secure-port': port = '' } = flags
+  const address = isIP(bind) && !['0.0.0.0', '::'].includes(bind) ? bind : '127.0.0.1'
+  const pair = [flags['kubelet-client-certificate'], flags['kubelet-client-key']]
+  return [
+    `${url('https', address, Number(/^\d{1,5}$/.exec(port)?.[0] ?? 6443))}/readyz`,
+    ...(pair.every(isPath) ? pair : []),
+  ]
+}
+
+const flagsMustChange = (node: Host, folder: ClientFolder, names: string[]) =>
+  refused(`${NAME} on ${node.name} needs other flags`, {
+    kind: 'flags',
+    next: [
+      'set these flags, on one node at a time, and restart it. Keep --etcd-prefix and all other flags:',
+      linesOf(folderText(node.cluster, folder, 'kube-apiserver.flags'))
+        .filter(line => names.some(name => line.startsWith(`--${name}=`)))
+        .map(paste),
+      "The folder's README.md shows where they are. Then run the same command again.",
+    ],
+  })
+
+const atUsualPaths = async (node: Host, folder: ClientFolder, owner: { user: string; group: string }) => {
+  await requireNoOtherUse(node, folder)
+  return folderFiles(node, folder, tlsFiles(folder), owner)
+}
+
+const withoutProcess = async (node: Host, folder: ClientFolder): Promise<Layout> => {
+  const { owner: user = 'root', group = 'root' } = (await node.file(tlsFiles(folder)[2].path)) ?? {}
+  return {
+    files: await atUsualPaths(
+      node,
+      folder,
+      /^\w[\w.-]*$/.test(user + group) ? { user, group } : { user: 'root', group: 'root' },
+    ),
+    processes: [],
+    endpoints: [],
+    isDown: true,
+    leftToDo: refused(`${NAME} does not run on ${node.name}, as a unit, a static pod or below k0s`, {
+      next: "start it with the flags in the folder's README.md. Its files are at those paths. Then run the same command again",
+    }),
+  }
+}
+
+/** Its supervisor starts it again. `crictl stop` sends the same signal. */
+const stopProcess = sh`
+  old=$(program_pids ${NAME})
+  [ -z "$old" ] || kill $old
+  until_ok ${`the old ${NAME} has exited`} is_gone $old`
+
+export const kubernetesLayout: LayoutOf = async (node, folder, isResumed) => {
+  const isMissing = async () =>
+    !(await findPrograms(node, NAME)).length &&
+    refused(`${NAME} does not run on ${node.name}, and its last change is not verified`, {
+      next: `start ${NAME} there. Then run the same command again`,
+    })
+  const missing = isResumed && (await firstFailure(waitFor(node.cluster, isMissing)))
+  if (missing) throw missing
+  const [program, second] = await findPrograms(node, NAME)
+  if (second) throw unknownLayout(`several processes of ${NAME} run`)
+  if (!program) return withoutProcess(node, folder)
+
+  const { pid, unit, user } = program
+  const flags = readFlags(program.command)
+  const readyz = readyzOf(flags)
+  const [paths, status] = await Promise.all([
+    replaceablePaths(node, folder, program, flags),
+    node.output(sh`command -v curl >/dev/null && readyz_status ${readyz}`),
+  ])
+  if (status === undefined) throw unknownLayout(`curl is not installed, so /readyz of ${NAME} cannot be read`)
+  if (/^40[13]$/.test(status))
+    throw unknownLayout(`${NAME} refuses to show /readyz, also to --kubelet-client-certificate`)
+
+  const files: NodeFile[] = paths
+    ? await folderFiles(
+        node,
+        folder,
+        tlsFiles(folder).map((file, at) => ({ ...file, path: paths[at]! })),
+        program,
+      )
+    : await atUsualPaths(node, folder, program)
+  const endpoints = serversOf(program)
+  const wrongFlags = [
+    ...(hasRightServers(node, endpoints) ? [] : ['etcd-servers']),
+    ...(paths ? [] : FILE_FLAGS),
+  ]
+  const restart = unit
+    ? sh`
+      systemctl reset-failed ${unit} 2>/dev/null || :
+      systemctl restart ${unit}
+      wait_ready ${unit}`
+    : stopProcess
+  return {
+    files,
+    processes: paths ? [{ name: unit ?? NAME, pid, startupFiles: paths.slice(0, 1), restart }] : [],
+    test: sh`can_read ${user} ${files.map(({ path }) => path)}`,
+    // With other flags, the process does not use the new files yet.
+    check: paths && sh`retry ${READY_TRIES} ${`${NAME} is not ready`} is_ready ${readyz}`,
+    endpoints,
+    isDown: status !== '200',
+    leftToDo: wrongFlags.length ? flagsMustChange(node, folder, wrongFlags) : undefined,
+  }
+}

@@ -1,0 +1,110 @@
+# shellcheck shell=sh
+# The programs of a client on its node. Any user can start a process with any name, and would then get the client's key.
+# So a process counts only if root has defined it: in a unit, as a pod in the host's network, or below k0s.
+
+supervisor_of() { # PID NAME: prints the unit and its properties, or nothing for a pod. Fails for any other process
+  cgroup=$(sed -nE 's,^(0:|[0-9]+:name=systemd):,,p' "/proc/$1/cgroup" | head -n 1)
+  case $cgroup in
+    /kubepods* | /system.slice/k0s*.service*)
+      [ "$(readlink "/proc/$1/ns/net")" = "$(readlink /proc/1/ns/net)" ] &&
+        tr '\0' '\n' <"/proc/$1/cmdline" | head -n 1 | grep -qxE "(.*/)?$2"
+      ;;
+    *.service)
+      properties=$(systemctl show -p Id,MainPID,ExecStart,KillMode,EnvironmentFiles -- "${cgroup##*/}") &&
+        printf '%s\n' "$properties" | grep -qx "MainPID=$1" &&
+        printf '%s\n' "$properties" | grep -q "^ExecStart=.*$2" &&
+        printf '%s\n' "$properties"
+      ;;
+    *) return 1 ;;
+  esac
+}
+
+program_pids() { # NAME
+  grep -lszxE "(.*/)?$1" /proc/[0-9]*/cmdline | cut -d / -f 3 | while read -r pid; do
+    ! supervisor_of "$pid" "$1" >/dev/null 2>&1 || printf '%s\n' "$pid"
+  done
+}
+
+describe_programs() { # NAME: prints `process PID USER GROUP`, and more lines for that process. Variables have no values
+  for pid in $(program_pids "$1" | head -n 50); do
+    printf 'process %s %s\n' "$pid" "$(stat -c '%U %G' "/proc/$pid")"
+    supervisor_of "$pid" "$1"
+    tr '\n\0' ' \n' <"/proc/$pid/cmdline" | sed 's/^/argument /'
+    tr '\n\0' ' \n' <"/proc/$pid/environ" | sed -nE 's/^((PATRONI|VIP)_\w+)=.*/variable \1/p'
+  done
+  return 0
+}
+
+# The 22nd field of `stat` is the start, in ticks of 10 ms. The kernel moves it with each step of the clock, unlike a file's time.
+newer_than_process() { # PID FILE...: prints the files that were written after its start
+  now=$(date +%s.%N)
+  start=$(awk -v now="$now" '{ sub(/.*\) /, ""); ticks[NR] = $20 } END { if (NR == 2) printf "%.2f", now - (ticks[2] - ticks[1]) / 100 + 0.5 }' \
+    "/proc/$1/stat" /proc/self/stat 2>/dev/null) || return 0
+  shift
+  find "$@" -maxdepth 0 -newermt "@$start" ! -newermt "@$now" 2>/dev/null || :
+}
+
+# Shown as: wait until $1 has stayed up for 3 s
+wait_stable() { # UNIT
+  wait_ready "$1"
+  pause 3
+  pause 0
+}
+
+# Shown as: check that the user $1 can read the files
+can_read() { # USER FILE...
+  reader=$1
+  shift
+  for path; do runuser -u "$reader" -- test -r "$path" || die "$reader cannot read $path: check the directories above it"; done
+}
+
+is_gone() { # PID...
+  for pid; do [ ! -d "/proc/$pid" ] || return; done
+}
+
+# Prints, with links resolved, the files in the flags of Kubernetes and etcd. No run replaces a file that has such a use.
+named_files() { # prints `PROGRAM FLAG PATH`
+  grep -lsxE 'kube[-a-z]*|etcd' /proc/[0-9]*/comm | cut -d / -f 3 | head -n 100 | while read -r pid; do
+    tr '\n\0' ' \n' <"/proc/$pid/cmdline" | awk '
+      NR == 1 { program = $0; sub(/.*\//, "", program); next }
+      /^-/ { flag = $0; sub(/=.*/, "", flag); sub(/^-+/, "", flag); if (!sub(/^[^=]*=/, "")) next }
+      { count = split($0, paths, /[,:]/); for (i = 1; i <= count; i++) if (paths[i] ~ /^\//) print program, flag, paths[i] }' |
+      head -n 200 | while read -r program flag path; do
+        [ ! -f "$path" ] || printf '%s %s %s\n' "$program" "$flag" "$(readlink -f -- "$path")"
+      done
+  done
+  return 0
+}
+
+# A container can have other files at the same paths. With a single mounted file, it would not see the new file.
+sees_directory() { # PID DIRECTORY
+  [ "$(stat -Lc %d:%i "/proc/$1/root$2")" = "$(stat -Lc %d:%i "$2")" ]
+}
+
+readyz_status() { # URL [CERTIFICATE KEY]: prints the HTTP status. It presents the certificate only after a refusal
+  code=$(curl -gsk --noproxy '*' -m 5 -o /dev/null -w '%{http_code}' "$1") || :
+  case $#:$code in
+    3:40[13]) curl -gsk --noproxy '*' -m 5 -o /dev/null -w '%{http_code}' --cert "$2" --key "$3" "$1" || : ;;
+    *) printf %s "$code" ;;
+  esac
+}
+
+is_ready() { # URL [CERTIFICATE KEY]
+  code=$(readyz_status "$@")
+  printf '%s answers %s\n' "$1" "$code"
+  [ "$code" = 200 ]
+}
+
+addresses_if_open() { # HOST PORT: prints `open` and the addresses of HOST, if it accepts a connection
+  # shellcheck disable=SC2016 # expands in bash
+  timeout 3 bash -c ': <>"/dev/tcp/$1/$2"' - "$@" 2>/dev/null || return 0
+  echo open
+  getent ahosts "$1" | cut -d ' ' -f 1
+}
+
+upstream_of() { # DATA_DIRECTORY CONFIG_DIRECTORY: prints the host that a replica streams from. Fails without a database
+  [ -f "$1/PG_VERSION" ] && [ -f "$2/postgresql.conf" ] || return
+  for path in "$2/postgresql.conf" "$1/recovery.conf"; do
+    [ ! -f "$path" ] || sed -nE "s/^primary_conninfo *=.*[' ]host=([^' ]+).*/\1/p" "$path" || return
+  done
+}

@@ -1,0 +1,61 @@
+import { type Problem, refused } from '../../../../lib/errors/problem.ts'
+import { INTEGER } from '../../../../lib/steps/answers.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { linesAfter } from '../../../../lib/util/text.ts'
+import { UNIT_NAME } from '../../cluster/dependent-units.ts'
+import { LOGIN } from '../../inventory/formats.ts'
+
+/** A running program on a node. Only `pid`, `user`, `group` and `unit` have a checked form. */
+export type Program = {
+  pid: string
+  user: string
+  group: string
+  /** Undefined for a pod, and below k0s. */
+  unit?: string
+  /** From the program's name on, without an interpreter. */
+  command: string[]
+  /** The names of the variables for Patroni and vip-manager. */
+  variables: string[]
+  /** The values of a property of its unit. */
+  property: (name: 'ExecStart' | 'KillMode' | 'EnvironmentFiles') => string[]
+}
+
+/** A refusal for a node that the runs cannot read or change safely. Its advice is completed in delivery.ts. */
+export const unknownLayout = (because: string): Problem => refused('', { kind: 'unknown-layout', because })
+
+/** The processes of a program: see programs.sh. @throws Problem if the node's answer is invalid */
+export const findPrograms = async (node: Host, name: string): Promise<Program[]> => {
+  const answer = (await node.output(sh`describe_programs ${name} || read_failed describe_programs`)) ?? ''
+  return answer
+    .split(/^process /m)
+    .slice(1)
+    .map(text => {
+      const [pid = '', user = '', group = ''] = text.split('\n', 1)[0]!.split(' ')
+      const [unit] = linesAfter(text, 'Id=')
+      const words = linesAfter(text, 'argument ')
+      if (!INTEGER.test(pid) || (unit !== undefined && !UNIT_NAME.test(unit)))
+        throw unknownLayout(`the unit of ${name} has an unusual name`)
+      if (![user, group].every(one => LOGIN.test(one) && one !== 'UNKNOWN'))
+        throw unknownLayout(`the user or the group of ${name} has no usual name`)
+      return {
+        pid,
+        user,
+        group,
+        unit,
+        command: words.slice(words.findIndex(word => word === name || word.endsWith(`/${name}`))),
+        variables: linesAfter(text, 'variable '),
+        property: property => linesAfter(text, `${property}=`),
+      }
+    })
+}
+
+/** The primary group of a user. @throws Problem exit 5 if the node lacks that user */
+export const groupOf = async (node: Host, user: string): Promise<string> => {
+  const group = await node.output(sh`id -gn -- ${user}`)
+  if (group && LOGIN.test(group)) return group
+  throw refused(`${node.name} has no user ${user}`, {
+    because: "that user owns the client's key",
+    next: 'install the client there, or correct the inventory. Then run the same command again',
+  })
+}

@@ -1,0 +1,202 @@
+import { failed, Problem, refused, runbookCommand, stopIf, toProblem } from '../../../lib/errors/problem.ts'
+import { asName } from '../../../lib/steps/answers.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { type Script, sh, upload } from '../../../lib/steps/script.ts'
+import { waitFor } from '../../../lib/steps/wait.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { Secret } from '../../../lib/util/secret.ts'
+import { linesOf, listedFew } from '../../../lib/util/text.ts'
+import { inspect } from '../cluster/state.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { leadsTo } from './namespace.ts'
+import { endPause, MAX_COMMANDS } from './patroni-commands.ts'
+import { objectIn, PAUSE_MARKER, type PatroniKeys, readPatroniKeys, showsPause } from './patroni-keys.ts'
+import { isPlainPrefix, memberToSearch } from './search.ts'
+
+// Pauses Patroni as `patronictl pause` does: with `pause` in its key `config`. So a node that is down delays nothing.
+// One transaction also writes a marker. The pause belongs to the runbooks while both keys have the same revision.
+
+/** Seconds. Patroni renews its lease, and reports its state, once in each `loop_wait`. Its default `ttl` is 30. */
+const TIMEOUT = 60
+
+const patroniWithNodes = ({ access = {} }: ClusterSpec) =>
+  Object.values(access).filter(({ patroni, nodes }) => patroni && nodes?.length)
+
+export const hasPatroniNodes = (cluster: ClusterSpec): boolean => patroniWithNodes(cluster).length > 0
+
+/** Whether the inventory has the nodes of the Patroni cluster with this prefix. */
+export const mayPause = (cluster: ClusterSpec, prefix: string): boolean =>
+  patroniWithNodes(cluster).some(access => leadsTo(access, 'patroni', prefix))
+
+/** A Go string literal, as `etcdctl txn` reads it. */
+const literal = (text: string | Buffer) => `"${Buffer.from(text).toString('hex').replace(/../g, '\\x$&')}"`
+
+/** The input of `etcdctl txn`. The requests run only if `config` has not changed since it was read. It can have passwords. */
+const unlessConfigChanged = (prefix: string, { config }: PatroniKeys, requests: string[]): Script => {
+  const condition = `mod(${literal(`${prefix}config`)}) = "${config?.revision ?? 0}"`
+  return upload(new Secret(`${condition}\n\n${requests.join('\n')}\n\n\n`))
+}
+
+const put = (key: string, value: string | Buffer) => `put ${literal(key)} ${literal(value)}`
+
+const isOwnPause = ({ config, marker }: PatroniKeys) =>
+  config !== undefined && config.revision === marker?.revision
+
+const nodesWhere = ({ nodes }: PatroniKeys, isPaused: boolean) =>
+  [...nodes].flatMap(([name, key]) => (showsPause(key) === isPaused ? asName(name) : []))
+
+/** Why a restart of Patroni, or its loss of etcd, could stop PostgreSQL now. The node `needed` must not be missing. */
+export const notPaused = async (
+  cluster: Cluster,
+  prefix: string,
+  needed?: string,
+): Promise<Problem | undefined> => {
+  const keys = await readPatroniKeys(cluster, prefix)
+  const active = [...nodesWhere(keys, false), ...(needed && !keys.nodes.has(needed) ? [asName(needed)] : [])]
+  if (showsPause(keys.config) && !active.length) return
+  return refused(
+    `Patroni (${prefix}) has not confirmed its pause${active.length ? ` on ${listedFew(active)}` : ''}`,
+    {
+      state: 'this step has not stopped Patroni or a member',
+      next: "read Patroni's log on that node. Then run the same command again",
+    },
+  )
+}
+
+/** A node that has lost etcd does not notice a pause. Only the lease of a leader shows that the primary will. */
+export const cannotPause = async (cluster: Cluster, prefix: string): Promise<Problem | undefined> => {
+  const { config, leader } = await readPatroniKeys(cluster, prefix)
+  if (showsPause(config) || (config && leader)) return
+  return refused(`Patroni (${prefix}) has no leader, so it cannot be paused`, {
+    because:
+      'without a pause, a restart of Patroni stops PostgreSQL, and a lagging replica can become the primary',
+    next: 'give Patroni its leader back: see “Patroni has no leader” in docs/clients.md. Then run the same command again',
+  })
+}
+
+/** Call it inside a step. `endPauses` ends the pause. @throws Problem exit 5 unless every node has confirmed it */
+export async function pause(cluster: Cluster, prefix: string): Promise<void> {
+  await stopIf(cannotPause(cluster, prefix))
+  const keys = await readPatroniKeys(cluster, prefix)
+  const { member, config } = keys
+  if (!showsPause(config))
+    await member.change`${member.etcdctl} txn >/dev/null <"$SESSION"/${unlessConfigChanged(prefix, keys, [
+      put(`${prefix}config`, JSON.stringify({ ...objectIn(config), pause: true })),
+      put(prefix + PAUSE_MARKER, config!.value),
+    ])}`
+  await stopIf(
+    waitFor(cluster, () => notPaused(cluster, prefix, keys.leader && String(keys.leader.value)), TIMEOUT),
+  )
+}
+
+/** `pause` as a step. There is no step for a cluster that is paused. */
+export async function pausePatroni({ cluster, change }: Run, prefix: string): Promise<void> {
+  const { member } = await readPatroniKeys(cluster, prefix)
+  const what = `Patroni ${prefix}`
+  if (member.wouldChange(what) || !(await notPaused(cluster, prefix))) return
+  await stopIf(cannotPause(cluster, prefix))
+  await change(`Pause Patroni (${prefix})`, [member], () => pause(cluster, prefix), {
+    notes: [{ host: member.name, what, how: 'pause until the end of this run. PostgreSQL stays writable' }],
+  })
+}
+
+/** The prefixes that have a marker. */
+const markedPrefixes = async (cluster: Cluster): Promise<string[]> => {
+  const namespaces = [...new Set(patroniWithNodes(cluster).map(({ patroni }) => patroni!))]
+  const member = namespaces.length > 0 && (await memberToSearch(await inspect(cluster)))
+  if (!member) return []
+  const read = (namespace: string) =>
+    member.output(
+      sh`${member.etcdctl} get --prefix --keys-only ${namespace} | grep -ax ${`.\\{1,200\\}/${PAUSE_MARKER}`} | head -n ${MAX_COMMANDS}`,
+    )
+  const keys = (await Promise.all(namespaces.map(read))).flatMap(output => linesOf(output))
+  const prefixes = keys.map(key => key.slice(0, -PAUSE_MARKER.length))
+  return [...new Set(prefixes)].filter(prefix => isPlainPrefix(prefix) && mayPause(cluster, prefix))
+}
+
+/** The prefixes of the clusters that a run has paused. */
+export const ownPauses = async (cluster: Cluster): Promise<string[]> => {
+  const prefixes = await markedPrefixes(cluster)
+  const all = await Promise.all(prefixes.map(prefix => readPatroniKeys(cluster, prefix)))
+  return prefixes.filter((_, at) => isOwnPause(all[at]!))
+}
+
+/** When the leader's lease ends, in seconds of this process. */
+const endOfLease = async (cluster: Cluster, prefix: string) => {
+  const { member, leader } = await readPatroniKeys(cluster, prefix)
+  if (!leader?.lease) return
+  const before = performance.now() / 1000
+  const json = await member.output(
+    sh`${member.etcdctl} lease timetolive ${BigInt(leader.lease).toString(16)} -w json`,
+  )
+  const ttl = Number(attempt(() => JSON.parse(json ?? '').ttl))
+  // etcd rounds down.
+  return ttl >= 0 ? { earliest: before + ttl, latest: performance.now() / 1000 + ttl + 1 } : undefined
+}
+
+/** The key of a leader outlives its access to etcd. A resume at that time can promote a second primary. */
+async function untilLeaderRenews(cluster: Cluster, prefix: string): Promise<Problem | undefined> {
+  let first: Awaited<ReturnType<typeof endOfLease>>
+  const hasNoLeader = async () => {
+    const end = await endOfLease(cluster, prefix)
+    first ??= end
+    return !(end && end.earliest > first!.latest) && failed(`No leader of Patroni (${prefix}) reaches etcd`)
+  }
+  return (await waitFor(cluster, hasNoLeader, TIMEOUT))[0]
+}
+
+/** Deletes the marker. An own pause ends with it. */
+async function deleteMarker(cluster: Cluster, prefix: string) {
+  const keys = await readPatroniKeys(cluster, prefix)
+  const { member, marker } = keys
+  await member.change`${member.etcdctl} txn >/dev/null <"$SESSION"/${unlessConfigChanged(prefix, keys, [
+    ...(isOwnPause(keys) ? [put(`${prefix}config`, marker!.value)] : []),
+    `del ${literal(prefix + PAUSE_MARKER)}`,
+  ])}`
+}
+
+/** For a snapshot from the time of a run. No replica may run. */
+export async function removeOwnPause({ cluster, change }: Run, prefix: string): Promise<void> {
+  const { member, marker } = await readPatroniKeys(cluster, prefix)
+  await change(`End the pause in the snapshot (${prefix})`, marker ? [member] : [], () =>
+    deleteMarker(cluster, prefix),
+  )
+}
+
+async function resume(cluster: Cluster, prefix: string) {
+  if (isOwnPause(await readPatroniKeys(cluster, prefix))) await stopIf(untilLeaderRenews(cluster, prefix))
+  await deleteMarker(cluster, prefix)
+  if (cluster.isPlan()) return
+  if (showsPause((await readPatroniKeys(cluster, prefix)).config))
+    throw failed(
+      'its settings were changed during the pause, so the pause may no longer be that of the run',
+      {
+        next: endPause([prefix]),
+      },
+    )
+  // The next run must not take an old confirmation for a new one.
+  const isStillPaused = async () =>
+    nodesWhere(await readPatroniKeys(cluster, prefix), true).length > 0 &&
+    failed('A node still reports the pause')
+  await waitFor(cluster, isStillPaused, TIMEOUT)
+}
+
+/** For `run.finally`: ends the pauses of this run, and those of a killed run. @throws Problem if a pause stays */
+export async function endPauses({ cluster, change }: Run): Promise<void> {
+  const problems: Problem[] = []
+  for (const prefix of await markedPrefixes(cluster))
+    try {
+      const { member } = await readPatroniKeys(cluster, prefix)
+      await change(`Resume Patroni (${prefix})`, [member], () => resume(cluster, prefix))
+    } catch (error) {
+      const { exit, message, details } = toProblem(error)
+      const next = details.next ?? [
+        'repair Patroni on its primary. Then end the pause:',
+        runbookCommand('all'),
+      ]
+      const stillPaused = `Patroni (${prefix}) is still paused, so PostgreSQL has no automatic failover`
+      problems.push(new Problem(exit, stillPaused, { ...details, because: message, next }))
+    }
+  await stopIf(problems)
+}

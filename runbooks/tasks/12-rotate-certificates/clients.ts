@@ -1,0 +1,106 @@
+import type { X509Certificate } from 'node:crypto'
+import { join, relative } from 'node:path'
+import { type Advice, notice, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { type Cluster, onAll } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listed, names } from '../../../lib/util/text.ts'
+import { clientsOf } from '../../etcd/clients/endpoints.ts'
+import { readNodes } from '../../etcd/clients/nodes/delivery.ts'
+import { notCurrent, sourceAddresses } from '../../etcd/clients/nodes/ready.ts'
+import { SEE_RESTART } from '../../etcd/clients/patroni.ts'
+import { listedNamespaces } from '../../etcd/clients/search.ts'
+import { type ClusterSpec, hostsOf } from '../../etcd/inventory/cluster.ts'
+import { type CaKind, caPaths } from '../../etcd/pki/ca.ts'
+import { isRotating, managedCas, oldCas } from '../../etcd/pki/ca-lifecycle.ts'
+import { day } from '../../etcd/pki/certificate.ts'
+import { validClientCertificates } from '../../etcd/pki/local-record.ts'
+
+// The clients that may still need the old client CA.
+
+type Client = { name: string; reason: string; path?: string }
+export function clientNames(clients: Client[]) {
+  return listed([...new Set(clients.map(({ name }) => name))])
+}
+
+/** The clients that may use a certificate from these CAs. The certificate of an open connection is not visible. */
+export async function clientsOfCas(cluster: Cluster, cas: X509Certificate[]): Promise<Client[]> {
+  if (!cas.length) return []
+  const issued = validClientCertificates(cluster, cas).map(
+    ({ commonName, organization = 'an unnamed client', path, notAfter }) => {
+      const file = join(cluster.pki.directory, path)
+      const reason = `has ${relative(cluster.inventory.directory, file)}, valid until ${day(notAfter)}`
+      return { name: commonName ?? organization, reason, path: file }
+    },
+  )
+
+  const hosts = hostsOf(cluster)
+  const sources = await onAll(hosts, clientsOf)
+  const connected = [...new Set(sources.flat())].map(address => {
+    const targets = hosts.filter((_, at) => sources[at]!.includes(address))
+    return { name: address, reason: `is connected to ${names(targets)}` }
+  })
+  return [...issued, ...connected]
+}
+
+/** Like `clientsOfCas`, without the clients whose nodes show that they use the current folder. */
+export async function notUpdated(cluster: Cluster, cas: X509Certificate[]): Promise<Client[]> {
+  const clients = await clientsOfCas(cluster, cas)
+  const nodes = clients.length ? await readNodes(cluster) : []
+  const current = nodes.filter(
+    ({ folder }) => !nodes.some(one => one.folder.user === folder.user && notCurrent(one)),
+  )
+  // A folder keeps its old certificate until the new CA signs.
+  const updated = current.filter(({ folder }) => !clients.some(({ path }) => path === folder.certificate))
+  const names = [...updated.map(({ folder }) => folder.user), ...(await sourceAddresses(updated))]
+  return clients.filter(({ name }) => !names.includes(name))
+}
+
+/** Members cannot detect which CA a client has loaded, so the operator must confirm the restarts. */
+export async function clientsNotUpdated(cluster: Cluster, requested: CaKind[]) {
+  if (!requested.includes('client') && !isRotating(cluster, 'client')) return
+  const old = oldCas(cluster, 'client')
+  const clients = await (old.length
+    ? notUpdated(cluster, old)
+    : clientsOfCas(cluster, managedCas(cluster, 'client')))
+  if (!clients.length) return
+  const ofNode = (old.length ? await readNodes(cluster) : []).map(notCurrent).find(Boolean)
+  const rotate = runbookCommand('12-rotate-certificates', '--ca', !requested.includes('peer') && 'client')
+  return refused(`Removing the old client CA may cut off ${clientNames(clients)}`, {
+    because: ofNode
+      ? ofNode.message
+      : 'each client needs new files and a restart. kube-apiserver reads its CA file only at startup',
+    next: old.length
+      ? [ofNode?.details.next, howToUpdateClients(cluster)]
+      : ['Add the new CA first. Clients keep working:', rotate],
+  })
+}
+
+export async function showClientsOfOldCa({ cluster, report, table, suggest }: Run) {
+  const old = oldCas(cluster, 'client')
+  const clients = await notUpdated(cluster, old)
+  if (!clients.length && (await clientsOfCas(cluster, old)).length)
+    suggest([
+      'all known clients use the new CA. Remove the old client CA:',
+      runbookCommand('12-rotate-certificates', '--finish'),
+    ])
+  if (!clients.length) return
+  await report(
+    notice(`The old client CA stays trusted, so no client is cut off.`, {
+      next: howToUpdateClients(cluster),
+    }),
+  )
+  table({
+    columns: ['client', 'why it may need the old CA'],
+    rows: clients.map(({ name, reason }) => [name, reason]),
+  })
+}
+
+function howToUpdateClients(cluster: ClusterSpec): Advice {
+  const caFile = relative(cluster.inventory.directory, caPaths(cluster, 'client').certificate)
+  return [
+    `Give each client its updated folder, or a new certificate and ${caFile}.`,
+    listedNamespaces(cluster).length > 0 && `If Patroni's files get new paths, ${SEE_RESTART}.`,
+    'Restart each client that reads its CA file only at startup, such as kube-apiserver (docs/clients.md). Then:',
+    runbookCommand('12-rotate-certificates', '--finish', '--clients-updated'),
+  ]
+}

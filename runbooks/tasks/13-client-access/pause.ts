@@ -1,0 +1,32 @@
+import { EXIT } from '../../../lib/errors/exit-codes.ts'
+import { toProblem, warning } from '../../../lib/errors/problem.ts'
+import { textOf } from '../../../lib/resources/local-files.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { type ClientFolder, clientFolders, hasNodes } from '../../etcd/clients/access.ts'
+import { leadsTo } from '../../etcd/clients/namespace.ts'
+import { canDemote } from '../../etcd/clients/patroni.ts'
+import { pausePatroni } from '../../etcd/clients/pause.ts'
+import { findPatroni, memberToSearch } from '../../etcd/clients/search.ts'
+import { inspect } from '../../etcd/cluster/state.ts'
+import { inspectCertificate } from '../../etcd/pki/certificate.ts'
+
+/** Pauses the Patroni clusters of these folders, which lose etcd until their delivery. */
+export async function pauseUntilDelivery(run: Run, folders: ClientFolder[]): Promise<void> {
+  const ofPatroni = folders.filter(folder => folder.program === 'patroni' && hasNodes(folder))
+  const member = ofPatroni.length > 0 && (await memberToSearch(await inspect(run.cluster)))
+  if (!member) return
+  for (const { prefix } of (await findPatroni(member)).clusters.filter(canDemote))
+    if (ofPatroni.some(({ access }) => leadsTo(access, 'patroni', prefix))) await pausePatroni(run, prefix)
+}
+
+/** A pause that fails delays no revocation. */
+export async function pauseForRevocation(run: Run, serials: string[]): Promise<void> {
+  const isRevoked = (folder: ClientFolder) =>
+    folder.program === 'patroni' &&
+    serials.includes(inspectCertificate(textOf(folder.certificate) ?? '')?.serial ?? '')
+  await pauseUntilDelivery(run, clientFolders(run.cluster).filter(isRevoked)).catch(error => {
+    const { exit, message } = toProblem(error)
+    if (exit === EXIT.interrupted) throw error
+    return run.report(warning(`${message}. The revocation can demote PostgreSQL`))
+  })
+}
