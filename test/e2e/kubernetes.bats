@@ -6,6 +6,7 @@ load cluster/lab.bash
 load cluster/checks.bash
 load cluster/cluster.bash
 load clients/patroni.bash
+load clients/plain-client.bash
 
 setup_file() { cluster_up; }
 
@@ -140,6 +141,20 @@ compacts() {
   [[ $(gateway_range gateway/config.yaml /apisix /apisiy) == *'"revision"'* ]]
   [[ $(gateway_range gateway/config.yaml /service/ /service0) == *'permission denied'* ]]
   run -1 grep -rFf "$ACCESS/pg-main/password" "$ROOT/test/lab/.runs"
+}
+
+@test "a client with nodes gets its files and a restart, and status notices a changed file" {
+  start_plain_client lb1 shop
+  sed -i "/^    access:/a\\      $(plain_client shop lb1)" "$INVENTORY"
+  runbook 13-client-access
+  [ -n "$(etcdctls etcd1 get /shop/lb1)" ]
+  [ "$(on lb1 stat -c '%U %a' /etc/shop/etcd/shop.key)" = 'shop 600' ]
+  unchanged 05-pki
+
+  on lb1 sh -c 'echo >>/etc/shop/etcd/ca.crt'
+  run -1 runbook status
+  [[ $output == *'shop on lb1 is out of date: file /etc/shop/etcd/ca.crt'* ]]
+  sed -i '/^      shop:/s/nodes:.*}/}/' "$INVENTORY"
 }
 
 # bats test_tags=thorough
