@@ -25,8 +25,8 @@ setup_file() {
   THEIRS=$BATS_FILE_TMPDIR debian
   eventually 60 on etcd1 etcdctl put /first precious
   start_patroni "etcd3:
-  # the shop's etcd
   hosts: $(address etcd1):2379,$(address etcd2):2379,$(address etcd3):2379"
+  on_nodes sed -i "/^etcd3:/a\\  # the shop's etcd" "$SETTINGS.yml"
 }
 teardown_file() { lab_down; }
 
