@@ -40,7 +40,7 @@ export type Recorded = {
 const LINE =
   /^(?:(load-balancer|client|ca):(\w[\w.@-]*)|([a-z\d][a-z\d-]*) ([\w:][\w.:-]*)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?( unconfirmed)?$/gm
 
-/** Invalid lines are ignored. Only the fingerprint of a CA can start with a zero byte. */
+/** Skips unknown lines. Only the fingerprint of a CA can start with a zero byte. */
 export const parseRecord = (text = ''): Recorded[] =>
   [...text.matchAll(LINE)]
     .filter(([, kind, , , , serial = '']) => kind === 'ca' || !serial.startsWith('00'))
@@ -54,22 +54,21 @@ export const parseRecord = (text = ''): Recorded[] =>
       ...(unconfirmed && { isUnconfirmed: true }),
     }))
 
-/** Sorted lines, so that equal records are equal files. */
-export const formatRecord = (entries: Recorded[]): string =>
-  entries
-    .map(({ kind, name, address, serial, isLocal, isRetired, isUnconfirmed }) => {
-      const owner = kind === 'member' ? `${name} ${address}` : `${kind}:${name}`
-      const words = [
-        owner,
-        serial,
-        isLocal && 'local',
-        isRetired && 'retired',
-        isUnconfirmed && 'unconfirmed',
-      ]
-      return `${words.filter(Boolean).join(' ')}\n`
-    })
+const lineOf = ({ kind, name, address, serial, isLocal, isRetired, isUnconfirmed }: Recorded): string => {
+  const owner = kind === 'member' ? `${name} ${address}` : `${kind}:${name}`
+  const words = [owner, serial, isLocal && 'local', isRetired && 'retired', isUnconfirmed && 'unconfirmed']
+  return words.filter(Boolean).join(' ')
+}
+
+/** Sorted lines, so that equal records are equal files. The unknown lines of `before` stay: a later release may need them. */
+export const formatRecord = (entries: Recorded[], before = ''): string => {
+  const unknown = (before.match(/.+/g) ?? []).filter(line => !parseRecord(line).length)
+  const lines = new Set([...entries.map(lineOf), ...unknown])
+  return [...lines]
+    .map(line => `${line}\n`)
     .sort()
     .join('')
+}
 
 /** One entry for each owner and certificate. It is retired or confirmed if any of its duplicates is. */
 export const mergeRecords = (entries: Recorded[]): Recorded[] => {
@@ -148,8 +147,10 @@ export const localRecord = (cluster: Pick<ClusterSpec, 'pki'>): Recorded[] => {
 
 /** Replaces the record in the PKI directory, if it differs. */
 export const writeLocalRecord = ({ pki }: Pick<ClusterSpec, 'pki'>, entries: Recorded[]): void => {
-  const [path, text] = [join(pki.directory, LOCAL_RECORD), formatRecord(mergeRecords(entries))]
-  if (text === (textOf(path) ?? '')) return
+  const path = join(pki.directory, LOCAL_RECORD)
+  const before = textOf(path) ?? ''
+  const text = formatRecord(mergeRecords(entries), before)
+  if (text === before) return
   makeUntracked(pki.directory)
   replaceFile(path, text, 0o600)
 }

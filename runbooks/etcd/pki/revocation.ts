@@ -63,12 +63,14 @@ export const revokedOnMembers = async (cluster: Pick<Cluster, 'members'>): Promi
 
 // Not a part of the local record. A drill revokes production's members, and production must not follow it.
 const crlCopy = ({ pki }: Cluster) => join(pki.directory, 'revoked-serials')
-const readCrlCopy = (cluster: Cluster) => textOf(crlCopy(cluster))?.match(/^([\dA-F]{2}){1,32}$/gm) ?? []
+const linesOfCrlCopy = (cluster: Cluster) => textOf(crlCopy(cluster))?.match(/.+/g) ?? []
+const readCrlCopy = (cluster: Cluster) =>
+  linesOfCrlCopy(cluster).filter(line => /^([\dA-F]{2}){1,32}$/.test(line))
 
 /** Copies what the members refuse, and `added`, to an existing PKI directory. So it survives the loss of all members. */
 export const saveRevocations = async ({ cluster, options }: Run, added: string[] = []) => {
   if (options.dryRun || !existsSync(join(cluster.pki.directory, LOCAL_RECORD))) return
-  const saved = readCrlCopy(cluster)
+  const saved = linesOfCrlCopy(cluster)
   const all = new Set([...saved, ...(await revokedOnMembers(cluster)), ...added])
   const known = new Set([...saved, ...revokedLocally(cluster)])
   if ([...all].some(serial => !known.has(serial)))

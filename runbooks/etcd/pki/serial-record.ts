@@ -140,14 +140,18 @@ export const recordCertificateSerials = async (
 
   await ensure('Record the serial numbers on every host', reachable(hosts), async host => {
     const path = certificateRecordOn(host)
-    const [own, directory] = await Promise.all([serialsOf(host), host.file(dirname(path))])
+    const [own, directory, before] = await Promise.all([
+      serialsOf(host),
+      host.file(dirname(path)),
+      host.text(path),
+    ])
     const ownSerials = new Set(own)
     const entries = [...all, ...cas]
       .map(one => ({ ...one, isLocal: ownSerials.has(one.serial) }))
       .filter(({ isLocal }) => isLocal || host.role === 'member')
+    // A host's unknown lines cannot be checked, so they reach no other host.
+    const text = `${HEADER}\n${formatRecord(entries, before?.replace(HEADER, ''))}`
     // A dry run has not created the directory.
-    return directory || (options.dryRun && !leaving.length)
-      ? [file(path, `${HEADER}\n${formatRecord(entries)}`, { hideDiff: true })]
-      : []
+    return directory || (options.dryRun && !leaving.length) ? [file(path, text, { hideDiff: true })] : []
   })
 }
