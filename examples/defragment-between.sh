@@ -2,6 +2,8 @@
 # defragment-between.sh 02:00 04:00 defragments only within this window of local time. The window may span midnight.
 set -eu
 cd "$(dirname "$0")/.."
+# This file is in jobs/ of your repository, or in examples/ of a clone of the runbooks.
+if [ -e bin/zx ]; then zx=bin/zx; else zx=node_modules/.bin/zx; fi
 now=$(date +%s)
 start=$(date -d "$1" +%s)
 end=$(date -d "$2" +%s)
@@ -14,4 +16,4 @@ fi
 
 # After one SIGTERM, the run finishes its current member. Without --foreground, timeout would send two.
 exec timeout --foreground --preserve-status "$left" \
-  bin/zx runbooks/14-maintenance.ts --yes --wait 30m --cluster all --hosts /srv/etcd/hosts.yaml
+  "$zx" runbooks/14-maintenance.ts --yes --wait 30m --cluster all --hosts /srv/etcd/hosts.yaml

@@ -17,21 +17,17 @@ jobs:
         - /srv/etcd/ssh:/home/node/.ssh:ro
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
-      - run: install -m 644 hosts.yaml /srv/etcd/hosts.yaml
+      - run: npm ci && install -m 644 hosts.yaml /srv/etcd/hosts.yaml
       # If operators have their own pki/:
-      # - run: zx /etcd-runbooks/runbooks/05-pki.ts --fetch --cluster all --hosts /srv/etcd/hosts.yaml
+      # - run: npx zx runbooks/05-pki.ts --fetch --cluster all --hosts /srv/etcd/hosts.yaml
       - name: Renew certificates
-        run: /etcd-runbooks/examples/renew-certificates.sh
+        run: jobs/renew-certificates.sh
       - name: Defragment
         if: ${{ !cancelled() }}
-        run: /etcd-runbooks/examples/defragment-between.sh 02:00 04:00
+        run: jobs/defragment-between.sh 02:00 04:00
       - name: Report drift
         if: ${{ !cancelled() }}
-        run: |
-          cd /etcd-runbooks
-          zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml
+        run: npx zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml
       - name: Report urgent problems
         if: ${{ !cancelled() }}
-        run: |
-          cd /etcd-runbooks
-          zx runbooks/status.ts --cluster all --hosts /srv/etcd/hosts.yaml
+        run: npx zx runbooks/status.ts --cluster all --hosts /srv/etcd/hosts.yaml

@@ -8,27 +8,26 @@ default:
   image: registry.example.com/etcd-runbooks
   tags: [etcd]
   before_script:
-    - install -m 644 hosts.yaml /srv/etcd/hosts.yaml
-    - cd /etcd-runbooks
+    - npm ci && install -m 644 hosts.yaml /srv/etcd/hosts.yaml
     # If operators have their own pki/:
-    # - zx runbooks/05-pki.ts --fetch --cluster all --hosts /srv/etcd/hosts.yaml
+    # - npx zx runbooks/05-pki.ts --fetch --cluster all --hosts /srv/etcd/hosts.yaml
 renew:
   stage: renew
   script:
-    - examples/renew-certificates.sh
+    - jobs/renew-certificates.sh
 defragment:
   stage: defragment
   when: always
   timeout: 3h
   script:
-    - examples/defragment-between.sh 02:00 04:00
+    - jobs/defragment-between.sh 02:00 04:00
 drift:
   stage: drift
   when: always
   script:
-    - zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml
+    - npx zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml
 status:
   stage: status
   when: always
   script:
-    - zx runbooks/status.ts --cluster all --hosts /srv/etcd/hosts.yaml
+    - npx zx runbooks/status.ts --cluster all --hosts /srv/etcd/hosts.yaml

@@ -1,8 +1,10 @@
 #!/bin/sh
 # Upgrades the first ring that needs it. A ring is a value for --cluster, such as shop,billing.
 set -eu
-cd /opt/etcd-runbooks
-run() { bin/zx "runbooks/$1.ts" --hosts /srv/etcd/hosts.yaml --cluster "$ring" ${2+"$2"}; }
+cd "$(dirname "$0")/.."
+# This file is in jobs/ of your repository, or in examples/ of a clone of the runbooks.
+if [ -e bin/zx ]; then zx=bin/zx; else zx=node_modules/.bin/zx; fi
+run() { "$zx" "runbooks/$1.ts" --hosts /srv/etcd/hosts.yaml --cluster "$ring" ${2+"$2"}; }
 for ring in test small all; do
   code=0
   run 10-upgrade --dry-run || code=$?

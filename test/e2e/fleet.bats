@@ -30,7 +30,7 @@ teardown_file() {
 row() { tr -s ' ' <<<"$output" | grep "^ $1 "; }
 
 # Replaces the paths in an example with this inventory and this checkout.
-with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,/opt/etcd-runbooks,$ROOT,g"; }
+with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,^cd .*,cd $ROOT,"; }
 
 @test "F14: an unreachable cluster does not stop the others, and one table shows all clusters" {
   fault partition etcd3

@@ -27,15 +27,17 @@ setup_file() {
   # all.ts would renew the certificates.
   for book in 04-cluster 07-haproxy; do runbook $book; done
 
-  # shellcheck disable=SC2046 # one word for each package
-  copy "$ROOT" /opt/etcd-runbooks package.json bin lib runbooks examples \
-    $(cd "$ROOT" && npm ls --omit=dev --all --parseable | grep -o 'node_modules/.*')
+  # The lab has no registry. So npm installs the tarball here, and the operator's npm only copies the result.
+  "$ROOT/test/lab/install-package.sh" tarball "$BATS_FILE_TMPDIR/installed"
+  copy "$BATS_FILE_TMPDIR" /opt installed
+  on $OPERATOR install /dev/stdin /root/.nvm/bin/npm <<<$'#!/bin/sh\nexec cp -an /opt/installed/. .'
+  on $OPERATOR install /dev/stdin /root/.nvm/bin/npx <<<$'#!/bin/sh\nexec node_modules/.bin/"$@"'
   copy "$ROOT/test/lab" /opt/etcd-runbooks "pki/$LAB"
   on $OPERATOR tee /opt/etcd-runbooks/hosts.yaml <"$INVENTORY"
   on $OPERATOR sh -ec "cd /opt/etcd-runbooks; $(commands_of_step 7)
     systemctl disable --now etcd-renew.timer etcd-defragment.timer etcd-drift.timer
     rm -f /var/lib/systemd/timers/stamp-etcd-*
-    ln -s /opt/etcd-runbooks /etcd-runbooks
+    cp -a jobs /root
     echo DefaultTimerAccuracySec=1s >>/etc/systemd/system.conf
     ln -s git /usr/bin/git-upload-pack"
   # The lab has no package of git.
@@ -50,7 +52,7 @@ setup_file() {
 teardown_file() { lab_down; }
 
 # operate NAME [FLAG…]: runs a runbook as step 7 says
-operate() { on $OPERATOR sh -ec "cd /srv/etcd; zx runbooks/$1.ts ${*:2}"; }
+operate() { on $OPERATOR sh -ec "cd /srv/etcd; npx zx runbooks/$1.ts ${*:2}"; }
 
 # Without an alias, Debian's exim4 delivers root's mail to this mailbox.
 mailed() { on $OPERATOR grep -F -e "$1" /var/mail/mail; }
@@ -91,11 +93,11 @@ fire() {
   return "$code"
 }
 
-# pipeline FILE: runs the commands of each job or step in the image's directories, and prints the exit codes
+# pipeline FILE: runs the commands of each job or step in a checkout of the team's repository, and prints the exit codes
 pipeline() {
   local script
   while read -r script; do
-    on $OPERATOR sh -ec "PATH=/etcd-runbooks/bin:\$PATH; $script" </dev/null >&2 && printf '0 ' || printf '%s ' $?
+    on $OPERATOR sh -ec "$script" </dev/null >&2 && printf '0 ' || printf '%s ' $?
   done < <(cd "$ROOT" && node -p "const file = require('yaml').parse(fs.readFileSync('examples/$1', 'utf8'))
     const jobs = file.stages?.map(name => [...file.default.before_script, ...file[name].script].join('\n'))
     const scripts = jobs ?? file.jobs.nightly.steps.flatMap(step => step.run ?? [])
@@ -223,7 +225,7 @@ resume_backups() { each sh -c 'rm -r /run/systemd/system/etcd-backup.service.d &
     git init -q; git add -A; git commit -qm first; git clone -q --no-checkout . /root/clone
     mv /root/clone/.git /srv/etcd; cp .gitignore /srv/etcd; git -C /srv/etcd reset -q
     sed -i "s|access: {|& shop: /shop/,|" hosts.yaml; git commit -qam second
-    /opt/etcd-runbooks/bin/zx runbooks/13-client-access.ts --yes'
+    npx zx runbooks/13-client-access.ts --yes'
   run ! on $OPERATOR systemctl start etcd-drift
   on $OPERATOR sh -ec "$(grep -A 1 '^for job in' "$ROOT/docs/fleet.md")"
   jobs_pass

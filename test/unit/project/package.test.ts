@@ -87,6 +87,19 @@ test('an own runbook can import a numbered runbook, in a package and next to a c
     assert.equal(shell(`${program} runbooks/includes.ts`).output, '08-backup undefined\n')
 })
 
+test('the examples of the guide pass its type check, and a misspelt name does not', () => {
+  const guide = readFileSync(join(infra, PACKAGE, 'docs/own-runbook.md'), 'utf8')
+  for (const { 1: type, 2: text, index } of guide.matchAll(/^```(ts|json)\n(.*?)^```/gms))
+    write(type === 'json' ? 'typed/tsconfig.json' : `typed/runbooks/${index}.ts`, text!)
+  write(
+    'typed/runbooks/globals.ts',
+    'cd(argv.dir); echo(await retry(2, () => $`id`), await fs.readJson("a"))',
+  )
+  write('typed/runbooks/wrong.ts', "export { runbok } from 'etcd-runbooks'")
+  const { output } = shell(`${ROOT}node_modules/.bin/tsc --singleThreaded -p typed`)
+  assert.match(output, /^typed\/runbooks\/wrong\.ts.*runbok.*\n$/)
+})
+
 test('runs write only their compiled runbooks below node_modules, and use them again', () => {
   const compiled = () => {
     zx('runbooks/status.ts')

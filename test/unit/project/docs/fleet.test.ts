@@ -34,10 +34,7 @@ test('systemd accepts the example units', needs('systemd-analyze'), t => {
   const units = readdirSync(`${ROOT}examples`).filter(name => /\.(service|timer)$/.test(name))
   // systemd-analyze also checks that the program exists.
   for (const name of units)
-    writeFileSync(
-      `${folder}/${name}`,
-      example(name).replaceAll('/opt/etcd-runbooks', ROOT.replace(/\/$/, '')),
-    )
+    writeFileSync(`${folder}/${name}`, example(name).replaceAll('/srv/etcd/jobs', `${ROOT}examples`))
   const { code, output } = run('systemd-analyze', 'verify', ...units.map(name => `${folder}/${name}`))
   assert.deepEqual([code, output.split('\n').filter(line => line.includes('etcd-'))], [0, []])
 })
@@ -98,16 +95,17 @@ const DRIFT_JOBS: Record<string, (text: string) => string> = {
 for (const [name, scriptIn] of Object.entries(DRIFT_JOBS))
   test(`${name} always runs the dry run and status, and each can fail it`, t => {
     const folder = folderOf(t)
-    mkdirSync(`${folder}/bin`)
+    const bin = `${folder}/node_modules/.bin`
+    mkdirSync(bin, { recursive: true })
     const zx = '#!/bin/sh\necho "$*"\ncase $1 in *status.ts) exit $STATUS ;; esac\nexit $DRIFT'
-    writeFileSync(`${folder}/bin/zx`, zx, { mode: 0o755 })
+    writeFileSync(`${bin}/zx`, zx, { mode: 0o755 })
     for (const [drift, status, expected] of [
       [0, 0, 0],
       [10, 0, 10],
       [0, 1, 1],
       [5, 3, 3],
     ]) {
-      const variables = [`PATH=${folder}/bin:${process.env.PATH}`, `DRIFT=${drift}`, `STATUS=${status}`]
+      const variables = [`PATH=${bin}:${process.env.PATH}`, `DRIFT=${drift}`, `STATUS=${status}`]
       const { code, output } = run('env', '-C', folder, ...variables, 'sh', '-c', scriptIn(example(name)))
       assert.equal(code, expected, output)
       assert.match(output, /^runbooks\/all.ts --dry-run (.*)\nrunbooks\/status.ts (--quiet )?\1\n$/)

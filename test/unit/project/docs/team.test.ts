@@ -15,19 +15,20 @@ import { textOf } from './files.ts'
 
 const page = textOf('docs/team.md')
 
-const [restart, smallest, settings, journal, , imports] = [
+const [restart, smallest, settings, journal] = [
   ...textOf('docs/own-runbook.md').matchAll(/^```(?:ts|ini)\n(.*?)^```/gms),
 ].map(([, block]) => block)
 
-/** A repository as in docs/team.md, with the examples of docs/own-runbook.md. */
+/** A repository with the examples of docs/own-runbook.md. package.test.ts has one with a real package. */
 const infra = temporaryFolder()
 const script = join(infra, 'runbooks/20-journal.ts')
-symlinkSync(ROOT, join(infra, 'etcd-runbooks'))
+mkdirSync(join(infra, 'node_modules'))
+symlinkSync(ROOT, join(infra, 'node_modules/etcd-runbooks'))
 mkdirSync(join(infra, 'runbooks/templates'), { recursive: true })
 writeFileSync(join(infra, 'runbooks/templates/journald.conf'), settings!)
-writeFileSync(script, journal!.replace(/.*\n/, imports!))
+writeFileSync(script, journal!)
 
-test('an own runbook writes its own template, from outside the submodule', async () => {
+test('an own runbook writes its own template', async () => {
   // Only the test runner needs this file, to load the example as a module.
   writeFileSync(join(infra, 'package.json'), '{ "type": "module" }')
   const w = simulate(cluster())
@@ -37,31 +38,17 @@ test('an own runbook writes its own template, from outside the submodule', async
 })
 
 test('the smallest runbook has help', () => {
-  writeFileSync(join(infra, 'trim.ts'), smallest!.replace('./etcd/', `${ROOT}runbooks/etcd/`))
+  writeFileSync(join(infra, 'trim.ts'), smallest!)
   const help = execFileSync(`${ROOT}bin/zx`, ['trim.ts', '--help'], { cwd: infra })
   assert.match(String(help), /^Usage: .*\nTrim\.\n\nOptions:/)
 })
 
 test('the restart on the first screen of the guide works', async () => {
   assert.match(textOf('docs/own-runbook.md').split('\n', 20).join(), /restartEtcd/)
-  writeFileSync(join(infra, 'restart.mts'), restart!.replace('./etcd/', `${ROOT}runbooks/etcd/`))
+  writeFileSync(join(infra, 'restart.mts'), restart!)
   const w = await started()
   await w.run((await import(join(infra, 'restart.mts'))).default)
   assert.equal(restarted(w).length, 3)
-})
-
-test("a script with zx's globals passes the type check", () => {
-  const folder = temporaryFolder()
-  symlinkSync(`${ROOT}node_modules`, join(folder, 'node_modules'))
-  writeFileSync(
-    join(folder, 'own.mts'),
-    'cd(argv.dir); echo(await retry(2, () => $`id`), await fs.readJson("a")); export {}',
-  )
-  writeFileSync(
-    join(folder, 'tsconfig.json'),
-    JSON.stringify({ extends: `${ROOT}tsconfig.json`, include: ['own.mts'] }),
-  )
-  execFileSync(`${ROOT}node_modules/.bin/tsc`, { cwd: folder, encoding: 'utf8' })
 })
 
 test("a printed command finds the operator's own runbook", t => {
@@ -82,8 +69,15 @@ test('git takes the inventory and own runbooks, but no key, snapshot or archive'
     'old.db',
     'certificates/admin-key.pem',
     'passphrases',
+    'node_modules/etcd-runbooks',
   ]
-  const taken = ['hosts.yaml', '.gitmodules', '.gitlab-ci.yml', 'etcd-runbooks', 'runbooks/20-journal.ts']
+  const taken = [
+    'hosts.yaml',
+    '.gitlab-ci.yml',
+    'package-lock.json',
+    'jobs/renew.sh',
+    'runbooks/20-journal.ts',
+  ]
   const printed = execFileSync('git', ['check-ignore', ...ignored, ...taken], { cwd: join(folder, 'infra') })
   assert.deepEqual(String(printed).trim().split('\n'), ignored)
 })
