@@ -154,6 +154,7 @@ compacts() {
   on lb1 sh -c 'echo >>/etc/shop/etcd/ca.crt'
   run -1 runbook status
   [[ $output == *'shop on lb1 is out of date: file /etc/shop/etcd/ca.crt'* ]]
+  on lb1 systemctl disable --now shop
   sed -i '/^      shop:/s/nodes:.*}/}/' "$INVENTORY"
 }
 

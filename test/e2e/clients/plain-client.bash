@@ -8,11 +8,13 @@ start_plain_client() {
 cp -r /etc/$2/etcd /run/$2/ && . /run/$2/etcd/etcdctl.env || exec sleep infinity
 while :; do etcdctl --command-timeout 2s put /$2/$1 "\$(date +%s)" >/dev/null && touch /run/$2/works; sleep 1; done
 END
-  on "$1" sh -ec "useradd --system $2; cat >/etc/systemd/system/$2.service; systemctl daemon-reload; systemctl start $2" <<END
+  on "$1" sh -ec "useradd --system $2; cat >/etc/systemd/system/$2.service; systemctl enable --now $2" <<END
 [Service]
 User=$2
 RuntimeDirectory=$2
 ExecStart=/usr/local/bin/$2
+[Install]
+WantedBy=multi-user.target
 END
 }
 
