@@ -130,7 +130,8 @@ export default runbook(
     if (usesScratchEtcd(options)) await stopIf(unfinishedOperation(await inspect(cluster)))
     if (options.own.get('revision') === 'list') return listHistory(run)
     if (restoresKeys(options)) return restoreKeys(run)
-    if (!options.own.has('rehearse')) await remindToStartUnits(cluster.members, 'Restore under Patroni')
+    if (!options.own.has('rehearse'))
+      await remindToStartUnits(cluster.members, '“Restore under Patroni” in docs/restore.md')
     if (options.own.has('give-up')) return giveUp(run).then(() => remindOfReplicas(cluster))
 
     const remaining = await remainingAfterLoss(run)
