@@ -10,8 +10,10 @@ import {
   recordHash,
   revisionToHash,
 } from '../../etcd/cluster/data-comparison.ts'
-import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
+import { notCompared } from '../../etcd/cluster/histories.ts'
+import { type ClusterState, inspect, inspectMember } from '../../etcd/cluster/state.ts'
 import { notServing } from '../../etcd/cluster/writes.ts'
+import { differentData } from '../../etcd/health/data-choice.ts'
 import { commandTimeoutFlag, dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { requireGuards } from '../../etcd/launcher/exceptions.ts'
 import { GUARD_NAMES } from '../../etcd/launcher/guards.ts'
@@ -19,7 +21,13 @@ import { whileDrained } from '../../etcd/network/drain.ts'
 import { leaderLast, transferLeadership, untilHealthy } from '../../etcd/service/restart.ts'
 import { neededByClients } from './pause.ts'
 
-export const SAME_DATA = 'Check that all members have the same data'
+const SAME_DATA = 'Check that all members have the same data'
+
+/** A large database has no hash between a restart and the next compaction. It then needs new hashes. */
+export async function requireSameData(run: Run<'compare'>, state: ClusterState) {
+  if (run.options.own.has('compare') || (await notCompared(state))) await compareData(run)
+  else await run.check(SAME_DATA, differentData(state))
+}
 
 /** Hashes the same revision on each member, while the other members serve its clients. */
 export async function compareData(run: Run) {
