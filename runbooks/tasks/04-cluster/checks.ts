@@ -1,5 +1,5 @@
 import { runbookCommand } from '../../../lib/errors/advice.ts'
-import { firstFailure, NOT_SET_UP, notice, PERMANENT, refused } from '../../../lib/errors/problem.ts'
+import { firstFailure, NOT_SET_UP, PERMANENT, refused } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
@@ -15,13 +15,6 @@ import { isAllEmpty, lostData, uncheckedBackups } from '../../etcd/health/recove
 import { metricsPortWithoutFirewall } from '../../etcd/network/firewall/firewall.ts'
 import { wrongDnsRecords } from '../../etcd/service/dns-srv.ts'
 import { missingCertificates, notReady } from '../../etcd/service/prerequisites.ts'
-
-export async function checkExistingCluster(run: Run<'plaintext' | 'new-cluster'>) {
-  await checkMembers(run)
-  if (run.options.own.has('new-cluster'))
-    await run.report(notice('The cluster already exists, so --new-cluster has no effect'))
-  await checkSettings(run)
-}
 
 /** All checks come before the first write, because a reboot starts etcd with whatever is on the disk. */
 export async function checkMembers(run: Run<'new-cluster'>) {
