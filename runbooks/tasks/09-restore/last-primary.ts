@@ -12,7 +12,7 @@ import { nodeSpecs } from '../../etcd/inventory/cluster.ts'
 
 // Which node of each Patroni cluster had the primary. A wrong guess loses rows, so each doubt leaves a cluster to its operator.
 
-export type RestoredNode = { node: Host; unit: string; record: NodeFile }
+export type RestoredNode = { node: Host; name: string; unit: string; record: NodeFile }
 export type KnownCluster = {
   folder: ClientFolder
   prefix: string
@@ -28,6 +28,8 @@ export const showsCurrentNodes = async (cluster: Cluster) =>
 async function readNode(node: Host, folder: ClientFolder) {
   const found = await findPatroniOn(node, folder)
   if (!found) throw failed(`Patroni does not run on ${node.name}`)
+  // With SRV records, the node may use another etcd, as in a drill.
+  if (!found.endpoints.length) throw failed(`Patroni on ${node.name} names no endpoint`)
   const other = await usesOtherEtcd(node, folder, found.endpoints)
   if (other) throw other
   const { patroni, record, prefix, name, values } = found

@@ -1,6 +1,7 @@
 import { EXIT } from '../../../lib/errors/exit-codes.ts'
 import { failed, Problem, refused, stopIf, toProblem } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { asName } from '../../../lib/steps/answers.ts'
 import { type Cluster, hostsWhere } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
@@ -71,9 +72,30 @@ export async function stopReplicas(run: RestoreRun) {
   await forEach(run, await knownClusters(run.cluster), known => stopReplicasOf(run, known))
 }
 
-async function hasNoLeader(cluster: Cluster, { prefix }: KnownCluster) {
+async function hasNoLeader(cluster: Cluster, { prefix, primary }: KnownCluster) {
   const { leader } = await readPatroniKeys(cluster, prefix)
-  return !leader && failed(`The last primary of Patroni (${prefix}) does not lead`)
+  return (
+    (!leader || String(leader.value) !== primary.name) &&
+    failed(`The last primary of Patroni (${prefix}) does not lead`)
+  )
+}
+
+/** @throws Problem exit 5 if the last primary may not lead after its restart */
+async function checkRestoredKeys(run: RestoreRun, { prefix, primary, replicas }: KnownCluster) {
+  const { nodes } = await readPatroniKeys(run.cluster, prefix)
+  const other = [...nodes.keys()].find(name => ![primary, ...replicas].some(one => one.name === name))
+  if (other !== undefined)
+    throw refused(
+      `The snapshot has the node ${asName(other)} of Patroni (${prefix}), but the inventory does not`,
+      {
+        because: 'if that node still runs, it can become the primary, and PostgreSQL loses rows',
+      },
+    )
+  await removeOwnPause(run, prefix)
+  if (showsPause((await readPatroniKeys(run.cluster, prefix)).config))
+    throw refused(`Patroni (${prefix}) was paused at the time of the snapshot`, {
+      because: 'a paused Patroni does not start PostgreSQL, and a run ends only its own pause',
+    })
 }
 
 /** etcd does not answer a request with a token from before the restore, so the primary also restarts. */
@@ -81,11 +103,7 @@ async function stopCluster(run: RestoreRun, known: KnownCluster) {
   const { cluster, options } = run
   const { prefix, primary } = known
   await stopReplicasOf(run, known)
-  if (!options.dryRun) await removeOwnPause(run, prefix)
-  if (!options.dryRun && showsPause((await readPatroniKeys(cluster, prefix)).config))
-    throw refused(`Patroni (${prefix}) was paused at the time of the snapshot`, {
-      because: 'a paused Patroni does not start PostgreSQL, and a run ends only its own pause',
-    })
+  if (!options.dryRun) await checkRestoredKeys(run, known)
   await stop(run, `Stop the primary of Patroni (${prefix})`, [primary])
   await deleteElectionKeys(run, [prefix])
 }

@@ -104,6 +104,8 @@ addresses_if_open() { # HOST PORT: prints `open` and the addresses of HOST, if i
 
 upstream_of() { # DATA_DIRECTORY CONFIG_DIRECTORY: prints the host that a replica streams from. Fails without a database
   [ -f "$1/PG_VERSION" ] && [ -f "$2/postgresql.conf" ] || return
+  # A promoted node keeps its primary_conninfo until it restarts.
+  [ -f "$1/standby.signal" ] || [ -f "$1/recovery.conf" ] || return 0
   for path in "$2/postgresql.conf" "$1/recovery.conf"; do
     [ ! -f "$path" ] || sed -nE "s/^primary_conninfo *=.*[' ]host=([^' ]+).*/\1/p" "$path" || return
   done
