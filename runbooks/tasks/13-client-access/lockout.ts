@@ -89,7 +89,7 @@ const accessLines = (clients: DetectedClient[]): Advice => {
 /** The operator's next step before authentication can be switched on. `isUpdated` confirms what the keys cannot show. */
 export const wouldBeLockedOut = async (member: Host, isUpdated: boolean): Promise<Problem | undefined> => {
   const { clients, unread } = await detectClients(member)
-  if (isUpdated) return notPaused(clients)
+  if (isUpdated) return (await nodesNotReady(member, clients)) ?? notPaused(clients)
   if (!unread)
     return (
       notListed(clients) ??
@@ -202,23 +202,30 @@ const notPaused = (clients: DetectedClient[]) => {
   })
 }
 
-/** Refuses to replace the passwords of these folders under a Patroni that would demote PostgreSQL. */
+/** Refuses to replace the passwords of these folders under a Patroni that would demote PostgreSQL, or stay locked out. */
 export const wouldDemote = async (member: Host, folders: ClientFolder[]): Promise<Problem | undefined> => {
   if (!folders.some(({ program }) => program === 'patroni')) return
-  const prefixes = (await findPatroni(member)).clusters
-    .filter(canDemote)
-    .map(({ prefix }) => prefix)
-    .filter(prefix => folders.some(({ access }) => leadsTo(access, 'patroni', prefix)))
+  const { clusters } = await findPatroni(member)
+  const using = (some: ClientFolder[]) =>
+    clusters.filter(({ prefix }) => some.some(({ access }) => leadsTo(access, 'patroni', prefix)))
+  const state = 'the old passwords still work'
+  const ifUrgent = 'if the old password must end now, accept the outage with --allow-downtime.'
+
+  const missed = await firstFailure(
+    using(folders.filter(hasNodes)).map(({ prefix }) => unlistedNodes(member.cluster, prefix)),
+  )
+  if (missed)
+    return refused(missed.message, { ...missed.details, state, next: [ifUrgent, missed.details.next] })
+
+  const active = using(folders.filter(folder => !hasNodes(folder))).filter(canDemote)
+  const prefixes = active.map(({ prefix }) => prefix)
   if (!prefixes.length) return
   return refused(
     `Patroni (${listedFew(prefixes)}) must be paused on every node before its password changes`,
     {
       because: DEMOTES,
-      state: 'the old passwords still work',
-      next: [
-        'if the old password must end now, accept the outage with --allow-downtime. Otherwise pause Patroni, then run the same command again.',
-        pauseAdvice(prefixes),
-      ],
+      state,
+      next: [`${ifUrgent} Otherwise pause Patroni, then run the same command again.`, pauseAdvice(prefixes)],
     },
   )
 }

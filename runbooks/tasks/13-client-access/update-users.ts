@@ -61,7 +61,7 @@ export async function updateUsers(
       ),
     )
   const byHand = replaced.filter(folder => !hasNodes(folder))
-  if (!options.allowDowntime) await stopIf(wouldDemote(member, byHand))
+  if (!options.allowDowntime) await stopIf(wouldDemote(member, replaced))
 
   const losses = [
     ...(hasAuth ? await lossesOf(member, await allUsers(member, planned(run, agreed))) : []),

@@ -8,6 +8,7 @@ import {
   obstacleOf,
   readNodes,
 } from '../../clients/nodes/delivery.ts'
+import { unlistedNodes } from '../../clients/nodes/ready.ts'
 import { ownPauses } from '../../clients/pause.ts'
 import { inspect, serving } from '../../cluster/state.ts'
 import { type Findings, fail } from '../finding.ts'
@@ -36,6 +37,14 @@ function* findingsOn(state: NodeState): Findings {
   }
 }
 
+/** A node that cannot be read has its own finding, and may be the missing one. */
+async function unlisted(cluster: Cluster, nodes: NodeState[]): Promise<Finding[]> {
+  if (nodes.some(({ problem, folder }) => problem && folder.program === 'patroni')) return []
+  const prefixes = new Set(nodes.flatMap(({ delivery }) => delivery?.patroni?.prefix ?? []))
+  const problems = await Promise.all([...prefixes].map(one => unlistedNodes(cluster, one).catch(toProblem)))
+  return problems.flatMap(one => (one ? fail('node-undeliverable', one.message, one.details.next) : []))
+}
+
 /** The nodes that do not use their client's folder, and the pauses that a run has left. */
 export async function nodeFindings(cluster: Cluster): Promise<Finding[]> {
   const pauses = await ownPauses(cluster).catch(error => toProblem(error))
@@ -44,6 +53,7 @@ export async function nodeFindings(cluster: Cluster): Promise<Finding[]> {
     foldersWithNodes(cluster).length && serving(await inspect(cluster)).length ? await readNodes(cluster) : []
   return [
     ...nodes.flatMap(state => [...findingsOn(state)]),
+    ...(await unlisted(cluster, nodes)),
     ...(Array.isArray(pauses)
       ? pauses.map(prefix =>
           fail(
