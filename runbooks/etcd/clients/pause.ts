@@ -75,11 +75,16 @@ export const cannotPause = async (cluster: Cluster, prefix: string): Promise<Pro
   })
 }
 
+/** The prefixes that this run has paused, in case etcd no longer shows their markers. By the facts, because each inspection copies the cluster. */
+const started = new WeakMap<Cluster['facts'], Set<string>>()
+
 /** Call it inside a step. `endPauses` ends the pause. @throws Problem exit 5 unless every node has confirmed it */
 export async function pause(cluster: Cluster, prefix: string): Promise<void> {
   await stopIf(cannotPause(cluster, prefix))
   const keys = await readPatroniKeys(cluster, prefix)
   const { member, config } = keys
+  if (!showsPause(config) && !cluster.isPlan())
+    started.set(cluster.facts, new Set(started.get(cluster.facts)).add(prefix))
   if (!showsPause(config))
     await member.change`${member.etcdctl} txn >/dev/null <"$SESSION"/${unlessConfigChanged(prefix, keys, [
       put(`${prefix}config`, JSON.stringify({ ...objectIn(config), pause: true })),
@@ -185,7 +190,9 @@ async function resume(cluster: Cluster, prefix: string) {
 /** For `run.finally`: ends the pauses of this run, and those of a killed run. @throws Problem if a pause stays */
 export async function endPauses({ cluster, change }: Run): Promise<void> {
   const problems: Problem[] = []
-  for (const prefix of await markedPrefixes(cluster))
+  const prefixes = new Set([...(started.get(cluster.facts) ?? []), ...(await markedPrefixes(cluster))])
+  started.delete(cluster.facts)
+  for (const prefix of prefixes)
     try {
       const { member } = await readPatroniKeys(cluster, prefix)
       await change(`Resume Patroni (${prefix})`, [member], () => resume(cluster, prefix))

@@ -3,6 +3,7 @@ import {
   failed,
   NO_CHANGE,
   Problem,
+  refused,
   runbookCommand,
   stopIf,
 } from '../../../../lib/errors/problem.ts'
@@ -56,10 +57,21 @@ const notBack = async (cluster: Cluster, { prefix, name }: PatroniNode, before: 
   )
 }
 
+/** The restart of a ready kube-apiserver needs another that is ready, unless the control plane has only one node. */
+const lastApiServer = async (cluster: Cluster, { node, folder, delivery }: NodeState) => {
+  if (!delivery!.restarts.length || delivery!.isDown) return
+  const others = (await readNodes(cluster, [folder])).filter(one => one.node.name !== node.name)
+  if (!others.length || others.some(one => one.delivery && !one.delivery.isDown)) return
+  return refused(`${node.name} has the last kube-apiserver that is ready, and its files need a restart`, {
+    next: `repair ${names(others.map(one => one.node))}, or remove it from the nodes. Then run the same command again`,
+  })
+}
+
 /** Pauses Patroni if this delivery restarts it. Returns the checks before and after that restart. */
-const prepareRestart = async (run: Run, { delivery }: NodeState): Promise<Partial<Service>> => {
+const prepareRestart = async (run: Run, state: NodeState): Promise<Partial<Service>> => {
   const { cluster, options } = run
-  const { patroni, restarts } = delivery!
+  const { patroni, restarts } = state.delivery!
+  if (state.folder.program === 'kubernetes' && !options.dryRun) await stopIf(lastApiServer(cluster, state))
   if (!patroni || !restarts.some(({ name }) => name === patroni.unit)) return {}
   // A new cluster waits for etcd, and has nothing to protect.
   const needsPause = patroni.runsPostgres || (await readPatroniKeys(cluster, patroni.prefix)).isInitialized
