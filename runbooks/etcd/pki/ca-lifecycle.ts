@@ -28,6 +28,8 @@ import { caSpec } from './profiles.ts'
 //   addNextCa       new and old     old             new
 //   activateNextCa  new and old     new
 //   removeOldCa     new             new
+//
+// Without the old key, addFirstCa replaces the first two steps.
 
 /** Signs a CA certificate for the key at `path`. A missing key is written first, so a killed run resumes with it. */
 const signCa = async (cluster: ClusterSpec, kind: CaKind, path: string, now: Date, by?: Ca) => {
@@ -91,6 +93,28 @@ export const addNextCa = async (cluster: ClusterSpec, kind: CaKind): Promise<voi
   replaceFile(files.certificate, (await sign()) + trustBundle(files), 0o644)
 }
 
+/** True while the client CA is replaced by a CA that it has not cross-signed. */
+export const isRotatingWithoutKey = (cluster: ClusterSpec): boolean =>
+  isRotating(cluster, 'client') && !existsSync(crossSignedPath(caPaths(cluster, 'client')))
+
+const clientsMarker = ({ pki }: ClusterSpec) => `${pki.directory}/client-ca.unconfirmed`
+
+/** True between `addFirstCa` and `confirmClients`. */
+export const waitsForClients = (cluster: ClusterSpec): boolean =>
+  isRotating(cluster, 'client') && existsSync(clientsMarker(cluster))
+
+/** After this, the new client CA signs server certificates. */
+export const confirmClients = (cluster: ClusterSpec): void => rmSync(clientsMarker(cluster), { force: true })
+
+/** Creates a signing CA in a directory that has none, next to the `old` CAs (PEM). Nothing cross-signs it. */
+export const addFirstCa = async (cluster: ClusterSpec, kind: CaKind, old: string): Promise<void> => {
+  const { certificate, key } = caPaths(cluster, kind)
+  if (kind === 'client') replaceFile(clientsMarker(cluster), '', 0o600)
+  // It may be the key of an old CA.
+  if (existsSync(key)) renameSync(key, backupPath(key))
+  writeOnce(certificate, (await signCa(cluster, kind, key, new Date())) + old, 0o644)
+}
+
 /** Makes the next CA the signing CA. Keeps a copy of the old key. */
 export const activateNextCa = (cluster: ClusterSpec, kind: CaKind): void => {
   const { key } = caPaths(cluster, kind)
@@ -123,6 +147,7 @@ export const removeOldCa = (cluster: ClusterSpec, kind: CaKind): void => {
   )
   // A client that was not restarted still trusts only the old CA, and needs the cross-signed certificate.
   if (kind === 'peer') rmSync(crossSignedPath(files), { force: true })
+  else confirmClients(cluster)
   replaceFile(files.certificate, loadCa(files, new Date()).certificate, 0o644)
 }
 

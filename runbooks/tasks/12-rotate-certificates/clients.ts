@@ -13,7 +13,7 @@ import { type ClusterSpec, hostsOf } from '../../etcd/inventory/cluster.ts'
 import { type CaKind, caPaths } from '../../etcd/pki/ca.ts'
 import { isRotating, managedCas, oldCas } from '../../etcd/pki/ca-lifecycle.ts'
 import { day } from '../../etcd/pki/certificate.ts'
-import { validClientCertificates } from '../../etcd/pki/local-record.ts'
+import { localRecord, validClientCertificates } from '../../etcd/pki/local-record.ts'
 
 // The clients that may still need the old client CA.
 
@@ -25,13 +25,17 @@ export function clientNames(clients: Client[]) {
 /** The clients that may use a certificate from these CAs. The certificate of an open connection is not visible. */
 export async function clientsOfCas(cluster: Cluster, cas: X509Certificate[]): Promise<Client[]> {
   if (!cas.length) return []
-  const issued = validClientCertificates(cluster, cas).map(
-    ({ commonName, organization = 'an unnamed client', path, notAfter }) => {
+  // An adoption has copied the certificates of the members.
+  const ofHosts = new Set(
+    localRecord(cluster).flatMap(({ kind, serial }) => (kind === 'client' ? [] : serial)),
+  )
+  const issued = validClientCertificates(cluster, cas)
+    .filter(({ serial }) => !ofHosts.has(serial))
+    .map(({ commonName, organization = 'an unnamed client', path, notAfter }) => {
       const file = join(cluster.pki.directory, path)
       const reason = `has ${relative(cluster.inventory.directory, file)}, valid until ${day(notAfter)}`
       return { name: commonName ?? organization, reason, path: file }
-    },
-  )
+    })
 
   const hosts = hostsOf(cluster)
   const sources = await onAll(hosts, clientsOf)

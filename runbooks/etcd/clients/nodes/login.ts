@@ -29,7 +29,8 @@ export const usablePassword = async (cluster: Cluster, folder: ClientFolder, cur
   return isUsable ? password : undefined
 }
 
-const setUp = (message: string) => refused(message, { next: runbookCommand('13-client-access') })
+const setUp = (message: string) =>
+  refused(message, { kind: 'no-user', next: runbookCommand('13-client-access') })
 
 /** For a node that keeps its login. */
 export const passwordNotSet = ({ user }: ClientFolder): Problem =>

@@ -1,0 +1,73 @@
+import { notice, warning } from '../../../lib/errors/problem.ts'
+import { onAll } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listed, listedFew } from '../../../lib/util/text.ts'
+import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
+import { checkNamespaces, folderChanges } from '../../etcd/clients/folder.ts'
+import { readNodes } from '../../etcd/clients/nodes/delivery.ts'
+import { pair } from '../../etcd/inventory/paths.ts'
+import type { CaKind } from '../../etcd/pki/ca.ts'
+import { addFirstCa, reminderToBackUpPki } from '../../etcd/pki/ca-lifecycle.ts'
+import { keptNames } from '../../etcd/pki/host-names.ts'
+import { lostNames } from '../../etcd/pki/losses.ts'
+import { harmOfStop } from '../../etcd/service/stop-harm.ts'
+import { clientsWithoutNodes } from '../05-pki/clients.ts'
+
+// pki/ has no key of a CA that the members trust: the cluster was adopted or moved, or the key is lost.
+// The old CA never signs the new CA, because other services may trust it.
+
+/** Reads the nodes with the folders that they would get. A missing user is left to 13-client-access, which needs the new CA. */
+async function checkNodes(run: Run, oldCas: string) {
+  const { cluster, options } = run
+  const folders = clientFolders(cluster).filter(hasNodes)
+  if (!folders.length) return
+  await checkNamespaces(run, folders)
+  cluster.plannedFolders = new Map(
+    folderChanges(cluster, folders).map(({ folder, planned }) => [
+      folder.user,
+      { ...planned, 'ca.crt': `the new CA\n${oldCas}` },
+    ]),
+  )
+  const nodes = await readNodes(cluster, folders)
+  if (!options.dryRun) cluster.plannedFolders = undefined
+  await run.check(
+    'Check that the nodes can get their files',
+    nodes.map(({ problem }) => problem?.kind !== 'no-user' && problem),
+  )
+}
+
+/** Names all that the clients need and lose. */
+async function showEffects({ cluster, members, losses, report }: Run) {
+  const drift = await onAll(members, async host => {
+    const [installed, kept] = await Promise.all([host.text(pair('server').certificate), keptNames(host)])
+    return { host, changes: [{ resource: 'server', losses: [lostNames(host, installed, kept.server)] }] }
+  })
+  await losses.show(drift)
+  const others = await clientsWithoutNodes(cluster)
+  await report(
+    others.length > 0 &&
+      notice(`No run delivers files to ${listedFew(others)}. This run stops until you have handed them out`),
+    warning('A client that is neither under access nor connected now, such as a cron job, will lose access', {
+      next: 'see “Find every client” in docs/coming-from.md',
+    }),
+  )
+}
+
+/** Creates a CA next to each of the `old` CAs, which are PEM. */
+export async function createFirstCas(run: Run, old: Map<CaKind, string>) {
+  const { cluster, options } = run
+  const ofClients = old.get('client')
+  if (ofClients) {
+    await checkNodes(run, ofClients)
+    await showEffects(run)
+  }
+  await run.checkRealRun('Check that clients tolerate a restart', harmOfStop(run, run.members))
+  await run.agree(
+    `Each member restarts up to twice. Replace the ${listed([...old.keys()])} CA, whose key is not in pki/?`,
+  )
+  for (const [kind, pem] of old)
+    await run.changeLocally(`Create a new ${kind} CA`, () => addFirstCa(cluster, kind, pem), {
+      notes: [{ host: 'here', what: `${kind} CA`, how: 'create, next to the CA that the members trust' }],
+    })
+  await run.report(!options.dryRun && reminderToBackUpPki(cluster))
+}
