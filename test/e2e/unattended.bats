@@ -30,7 +30,7 @@ setup_file() {
   # The lab has no registry. So npm installs the tarball here, and the operator's npm only copies the result.
   "$ROOT/test/lab/install-package.sh" tarball "$BATS_FILE_TMPDIR/installed"
   copy "$BATS_FILE_TMPDIR" /opt installed
-  on $OPERATOR install /dev/stdin /root/.nvm/bin/npm <<<$'#!/bin/sh\nexec cp -an /opt/installed/. .'
+  on $OPERATOR install /dev/stdin /root/.nvm/bin/npm <<<$'#!/bin/sh\n[ $1 = pack ] || exec cp -an /opt/installed/. .'
   on $OPERATOR install /dev/stdin /root/.nvm/bin/npx <<<$'#!/bin/sh\nexec node_modules/.bin/"$@"'
   copy "$ROOT/test/lab" /opt/etcd-runbooks "pki/$LAB"
   on $OPERATOR tee /opt/etcd-runbooks/hosts.yaml <"$INVENTORY"

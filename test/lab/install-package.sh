@@ -18,6 +18,7 @@ case $1 in
 esac
 
 echo '{ "private": true, "type": "module" }' >package.json
+echo allow-git=root >.npmrc
 # With these copies, npm needs no registry. It removes each package that the runbooks do not declare.
 (cd "$root" && npm ls --omit=dev --all --parseable | sed -n 's,.*/node_modules/,node_modules/,p' | tar -c node_modules/.bin -T -) | tar -x
 find node_modules/.bin -xtype l -delete

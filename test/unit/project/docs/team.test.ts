@@ -74,6 +74,7 @@ test('git takes the inventory and own runbooks, but no key, snapshot or archive'
   const taken = [
     'hosts.yaml',
     '.gitlab-ci.yml',
+    '.npmrc',
     'package-lock.json',
     'jobs/renew.sh',
     'runbooks/20-journal.ts',
