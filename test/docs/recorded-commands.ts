@@ -1,5 +1,4 @@
 import { readFileSync, writeFileSync } from 'node:fs'
-import { basename } from 'node:path'
 import { groupCommands } from '../../lib/output/command-list.ts'
 import type { Of, Stamped } from '../../lib/output/events.ts'
 import { commandLines } from '../../lib/output/lines.ts'
@@ -13,12 +12,10 @@ import { type RecordedFile, recordedFile } from './recorded-files.ts'
 const FILE = `${ROOT}test/docs/commands.json`
 
 type Step = { title: string; lines: string[] }
-export type RecordedRun = { runbook: string; situation: string; steps: Step[]; files: RecordedFile[] }
+type RecordedRun = { runbook: string; situation: string; steps: Step[] }
 
-/** The runs of each part of record-commands.sh. */
-const recordedParts = (): Record<string, RecordedRun[]> => JSON.parse(readFileSync(FILE, 'utf8'))
-
-export const recordedRuns = (): RecordedRun[] => Object.values(recordedParts()).flat()
+export const recording = (): { runs: RecordedRun[]; files: RecordedFile[] } =>
+  JSON.parse(readFileSync(FILE, 'utf8'))
 
 /** A step of an included runbook is only named, because that runbook has its own page. */
 const stepsIn = (events: Stamped[], runbook: string): Step[] => {
@@ -46,8 +43,8 @@ const stepsIn = (events: Stamped[], runbook: string): Step[] => {
 }
 
 /**
- * Replaces the part that has the name of the file `log`. For each run, that file has a line with the situation, and then
- * its events and its files as JSON lines. The lab's names become those of the README.
+ * Replaces the recording. For each run, the file `log` has a line with the situation, and then events and files
+ * as JSON lines. The lab's names become those of the README.
  */
 export const saveCommands = (log: string): void => {
   const text = readFileSync(log, 'utf8')
@@ -55,15 +52,16 @@ export const saveCommands = (log: string): void => {
     .replace(/10\.213\.\d+\.101\b/g, '10.0.0.21')
     .replace(/10\.213\.\d+\./g, '10.0.0.')
     .replaceAll('docs-commands', 'demo')
+  const files: RecordedFile[] = []
   const runs = text.split(/^(?=[^{\n])/m).map(run => {
     const [situation = '', ...lines] = linesOf(run)
     const entries: (Stamped | RecordedFile)[] = lines.map(line => JSON.parse(line))
     const events = entries.filter(entry => 'event' in entry)
-    const files = entries.flatMap(entry => ('event' in entry ? [] : recordedFile(entry)))
+    files.push(...entries.flatMap(entry => ('event' in entry ? [] : recordedFile(entry))))
     const { runbook } = events[0] as Of<'start'>
-    return { runbook, situation, steps: stepsIn(events, runbook), files }
+    return { runbook, situation, steps: stepsIn(events, runbook) }
   })
-  writeFileSync(FILE, `${JSON.stringify({ ...recordedParts(), [basename(log)]: runs }, null, 1)}\n`)
+  writeFileSync(FILE, `${JSON.stringify({ runs, files }, null, 1)}\n`)
 }
 
 /** A Markdown code block. */

@@ -6,6 +6,7 @@ import { ROOT } from '../lab/paths.ts'
 
 /** A file with its `template`, or the output of a `command` that describes files. */
 export type RecordedFile = {
+  runbook: string
   title: string
   host: string
   command?: string

@@ -3,7 +3,7 @@ import { GROUPS, optionLabel, unsupportedOptions } from '../../lib/cli/options.t
 import type { EtcdRunbook as Runbook } from '../../runbooks/etcd/launcher/runbook.ts'
 import { withMade } from './generated-section.ts'
 import { markdownTable } from './markdown.ts'
-import { commandsBlock, recordedRuns } from './recorded-commands.ts'
+import { commandsBlock, recording } from './recorded-commands.ts'
 import { fileSection } from './recorded-files.ts'
 
 const root = new URL('../../', import.meta.url)
@@ -53,25 +53,29 @@ const descriptionOf = ({ name, summary }: Runbook): string => {
 }
 
 const filesSection = ({ name }: Runbook): string[] => {
-  const files = recordedRuns().flatMap(run => (run.runbook === name ? run.files : []))
-  const intro =
-    'These files are from a real run. The members are etcd1 to etcd3 (10.0.0.11 to 10.0.0.13), and the load balancer is lb1 (10.0.0.21).'
+  const files = recording().files.filter(file => file.runbook === name)
+  const intro = 'From a real run on [the example cluster](../../runbooks/README.md).'
   return files.length ? ['## What it writes', intro, ...files.map(fileSection)] : []
 }
 
-const commandsSection = ({ name, readOnly }: Runbook): string[] => {
-  const runs = recordedRuns().filter(run => run.runbook === name)
-  if (readOnly) return ['## What it runs', 'Only commands that read. It changes no host.']
-  if (!runs.length) return []
-  const intro =
-    'These commands are from a real run. To see them for your cluster, add `--dry-run --verbose`. [How to read them](../commands.md).'
-  return ['## What it runs', intro, ...runs.flatMap(run => [run.situation, commandsBlock(run)])]
+const commandsSection = ({ name }: Runbook): string[] => {
+  const runs = recording().runs.filter(run => run.runbook === name)
+  const intro = 'From a real run. [See the commands for your cluster](../commands.md).'
+  const blocks = runs.flatMap(run => [run.situation, commandsBlock(run)])
+  return runs.length ? ['## What it runs', intro, ...blocks] : []
 }
 
 const nameOf = ({ number, title }: Runbook) => [number, title].filter(Boolean).join(' ')
-const linkTo = (words: string, book?: Runbook) => (book ? `${words}: [${nameOf(book)}](${book.name}.md)` : '')
 
-/** A page per runbook by file name, each linked to its neighbours. */
+const linksOf = ({ name }: Runbook, next?: Runbook): string =>
+  [
+    `[The script](../../runbooks/${name}.ts)`,
+    '[Safety](../safety.md)',
+    '[All docs](../README.md)',
+    ...(next ? [`Next: [${nameOf(next)}](${next.name}.md)`] : []),
+  ].join(' · ')
+
+/** A page per runbook by file name, each linked to the next. */
 const pages = (books: Runbook[]): Map<string, string> =>
   new Map(
     books.map((book, at) => {
@@ -85,9 +89,7 @@ const pages = (books: Runbook[]): Map<string, string> =>
         ...optionsSection(book),
         ...filesSection(book),
         ...commandsSection(book),
-        '## More',
-        `The script: [runbooks/${book.name}.ts](../../runbooks/${book.name}.ts). [Safety and exit codes](../safety.md). [All docs](../README.md).`,
-        [linkTo('Before', books[at - 1]), linkTo('Next', books[at + 1])].filter(Boolean).join(' · '),
+        linksOf(book, books[at + 1]),
       ]
       return [`${book.name}.md`, `${parts.filter(Boolean).join('\n\n')}\n`]
     }),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { recordedRuns } from '../../../docs/recorded-commands.ts'
+import { recording } from '../../../docs/recorded-commands.ts'
 import { recordedFile, templateSha256 } from '../../../docs/recorded-files.ts'
 import { collectPages, PAGES } from '../../../docs/runbook-pages.ts'
 import { filesIn, textOf } from './files.ts'
@@ -23,31 +23,32 @@ test('Every runbook has a page, and no page is left of one that is gone', () => 
   assert.deepEqual(readdirSync(PAGES).sort(), scripts.sort())
 })
 
-test('A page has the options of its runbook, and links to its neighbours', () => {
-  assert.match(textOf('docs/runbooks/04-cluster.md'), /`--plaintext`.*Before: \[03 .*Next: \[05 /s)
+test('A page has the options of its runbook, and links to the next page', () => {
+  assert.match(textOf('docs/runbooks/04-cluster.md'), /`--plaintext`.*Next: \[05 /s)
 })
 
-test('Every runbook shows what it runs, and each recorded command is still in the source', async () => {
-  for (const page of filesIn('docs/runbooks', /\.md$/)) assert.match(textOf(page), /^## What it runs$/m, page)
+test('Each recorded command is still in the source', async () => {
   const source = ['lib', 'runbooks'].flatMap(folder => filesIn(folder, /\.(ts|sh)$/).map(textOf)).join()
-  const lines = recordedRuns().flatMap(({ steps }) => steps.flatMap(step => step.lines))
+  const lines = recording().runs.flatMap(({ steps }) => steps.flatMap(step => step.lines))
   const verbs = lines.join('\n').match(/(?<=\$ )(systemctl [a-z-]+|[a-z_]+ (?=[^=]))/g)!
   for (const verb of new Set(verbs)) assert.ok(source.includes(verb), `${verb}: run npm run docs:record`)
 })
 
-test('The pages of 01 to 08 show the files of a real run, and the commands', () => {
+test('The pages of 01 to 08 show the files of a real run', () => {
   for (const page of filesIn('docs/runbooks', /^0[1-8]/))
-    assert.match(textOf(page), /^## What it writes$.*^## What it runs$/ms, page)
+    assert.match(textOf(page), /^## What it writes$/m, page)
   assert.match(textOf('docs/runbooks/04-cluster.md'), /^listen-peer-urls: https:/m)
 })
 
 test('No template has changed since its file was recorded', () => {
-  for (const { template, templateSha256: recorded } of recordedRuns().flatMap(run => run.files))
-    if (template)
-      assert.equal(templateSha256(template), recorded, `${template}: run npm run docs:record -- setup`)
+  for (const { template, templateSha256: recorded } of recording().files)
+    if (template) assert.equal(templateSha256(template), recorded, `${template}: run npm run docs:record`)
 })
 
 test('A private key is not recorded', () => {
   const lines = ['-----BEGIN EC PRIVATE KEY-----']
-  assert.throws(() => recordedFile({ title: 'tls.pem', host: 'lb1', lines }), /has a private key/)
+  assert.throws(
+    () => recordedFile({ runbook: '05-pki', title: 'tls.pem', host: 'lb1', lines }),
+    /has a private key/,
+  )
 })
