@@ -100,7 +100,7 @@ async function checkRestoredKeys(run: RestoreRun, { prefix, primary, replicas }:
 
 /** etcd does not answer a request with a token from before the restore, so the primary also restarts. */
 async function stopCluster(run: RestoreRun, known: KnownCluster) {
-  const { cluster, options } = run
+  const { options } = run
   const { prefix, primary } = known
   await stopReplicasOf(run, known)
   if (!options.dryRun) await checkRestoredKeys(run, known)
