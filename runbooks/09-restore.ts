@@ -131,7 +131,7 @@ export default runbook(
     if (options.own.get('revision') === 'list') return listHistory(run)
     if (restoresKeys(options)) return restoreKeys(run)
     if (!options.own.has('rehearse'))
-      await remindToStartUnits(cluster.members, '“Restore under Patroni” in docs/restore.md')
+      await remindToStartUnits(cluster.members, '“Restore under Patroni” in docs/patroni.md')
     if (options.own.has('give-up')) return giveUp(run).then(() => remindOfReplicas(cluster))
 
     const remaining = await remainingAfterLoss(run)

@@ -113,7 +113,7 @@ start_controllers() {
   CONTROL_PLANE[1]=$!
 }
 
-@test "H4: the recipe of docs/restore.md brings a deleted Kubernetes namespace back" {
+@test "H4: the recipe of docs/restore-keys.md brings a deleted Kubernetes namespace back" {
   command -v kube-apiserver kube-controller-manager kubectl | wc -l | grep -qx 3 || skip 'Kubernetes is not in /usr/local/bin'
   cd "$BATS_TEST_TMPDIR"
   start_control_plane
@@ -130,7 +130,7 @@ start_controllers() {
 
   run -0 runbook 09-restore --keys /registry/namespaces/shop --revision list
   good=$(listed overwritten | sort -n | head -n 1)
-  mapfile -t steps < <(grep -F -e --rev=4711 "$ROOT/docs/restore.md" | sed "s/4711/$good/")
+  mapfile -t steps < <(grep -F -e --rev=4711 "$ROOT/docs/restore-keys.md" | sed "s/4711/$good/")
   run -1 on etcd1 sh -c "${steps[0]}"
   [ "$output" = 0 ]
   read -ra options < <(on etcd1 sh -c "${steps[1]}")
@@ -150,7 +150,7 @@ start_controllers() {
   kube delete namespace shop --wait=false
   eventually 60 sh -c '[ -z "$(kubectl --kubeconfig=config -n shop get secret,deployment,service -o name)" ]'
   kill -KILL "${CONTROL_PLANE[1]}"
-  step=$(sed -n 's|^npx zx runbooks/09-restore.ts \(--keys /registry/ --snapshot\) NAME|runbook 09-restore \1 latest|p' "$ROOT/docs/restore.md")
+  step=$(sed -n 's|^npx zx runbooks/09-restore.ts \(--keys /registry/ --snapshot\) NAME|runbook 09-restore \1 latest|p' "$ROOT/docs/restore-keys.md")
   read -ra options < <(eval "$step")
   runbook 09-restore --keys /registry/namespaces/shop "${options[@]}" --snapshot latest --confirm-cluster "$LAB"
   start_controllers

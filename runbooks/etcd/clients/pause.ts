@@ -71,7 +71,7 @@ export const cannotPause = async (cluster: Cluster, prefix: string): Promise<Pro
   return refused(`Patroni (${prefix}) has no leader, so it cannot be paused`, {
     because:
       'without a pause, a restart of Patroni stops PostgreSQL, and a lagging replica can become the primary',
-    next: 'give Patroni its leader back: see “Patroni has no leader” in docs/nodes.md. Then run the same command again',
+    next: 'give Patroni its leader back: see “Patroni has no leader” in docs/patroni.md. Then run the same command again',
   })
 }
 

@@ -83,7 +83,7 @@ const notChecked = (message: string, printed: string[]) => {
     ...(error
       ? { output: lastLinesOf(error, 1) }
       : { because: 'the read failed, or reached its limit of time or size' }),
-    next: 'check Patroni yourself before a member stops: see “Patroni was not checked” in docs/clients.md',
+    next: 'check Patroni yourself before a member stops: see “Patroni was not checked” in docs/patroni.md',
   })
 }
 

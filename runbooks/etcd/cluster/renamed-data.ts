@@ -7,7 +7,7 @@ import { dataDirectory } from '../inventory/paths.ts'
 
 // Advice to rename data by hand, and to get its keys back. A runbook renames data with service/set-aside.ts.
 
-export const SEE_KEYS_BACK = 'To get keys back, see “Restore keys from renamed data” in docs/restore.md.'
+export const SEE_KEYS_BACK = 'To get keys back, see “Restore keys from renamed data” in docs/restore-keys.md.'
 
 /** The command that offers the keys that the cluster lacks. `directory` is etcd's `member` directory, under its new path. */
 export const keysBack = ({ name }: Host, directory: string): Advice =>

@@ -229,7 +229,7 @@ async function showDifference(run: RestoreRun, { name }: Origin, difference: Dif
     difference.patroni.total > 0 &&
       warning("Patroni's replication state is skipped. A running primary writes it again", {
         because: 'with old values, a lagging replica can become the primary and lose rows',
-        next: 'if these keys were deleted and the primary is down, stop Patroni on the replicas. Start the last primary first: see “Restore under Patroni” in docs/restore.md',
+        next: 'if these keys were deleted and the primary is down, stop Patroni on the replicas. Start the last primary first: see “Restore under Patroni” in docs/patroni.md',
       }),
   )
 }

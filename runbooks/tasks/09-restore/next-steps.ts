@@ -54,7 +54,7 @@ async function stepsForClients(
   const { isUsed, steps } = await restartPatroni(members[0]!, patroni, options.own.has('set-up'))
   // A run that fails after this point prints no `Next:`.
   await report(
-    isUsed && warning('Patroni needs a restart: see “Restore under Patroni” in docs/restore.md'),
+    isUsed && warning('Patroni needs a restart: see “Restore under Patroni” in docs/patroni.md'),
     clientsToRestart(cluster),
   )
   await updateOtherClients(run)

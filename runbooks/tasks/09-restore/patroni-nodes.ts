@@ -13,7 +13,7 @@ import { type KnownCluster, knownClusters, type RestoredNode } from './last-prim
 import type { RestoreRun } from './options.ts'
 import { deleteElectionKeys } from './patroni.ts'
 
-// Follows “Restore under Patroni” in docs/restore.md. Only the last primary runs until it leads again.
+// Follows “Restore under Patroni” in docs/patroni.md. Only the last primary runs until it leads again.
 // A run that resumes starts again with the stop of the replicas.
 
 /** Seconds. PostgreSQL writes a checkpoint when it stops. */
@@ -58,7 +58,7 @@ async function forEach(run: RestoreRun, all: KnownCluster[], work: (known: Known
     await work(known).catch(error => {
       const { exit, message, details } = toProblem(error)
       if (exit === EXIT.interrupted) throw error
-      const next = `Patroni (${known.prefix}) needs you now: follow “Restore under Patroni” in docs/restore.md. Its last primary is ${known.primary.node.name}, with the unit ${known.primary.unit}.`
+      const next = `Patroni (${known.prefix}) needs you now: follow “Restore under Patroni” in docs/patroni.md. Its last primary is ${known.primary.node.name}, with the unit ${known.primary.unit}.`
       if (!run.options.dryRun) problems.set(known, new Problem(exit, message, { ...details, next }))
     })
   return problems

@@ -289,7 +289,7 @@ export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem 
     `${name} ${patroni ? 'is stopped or locked out' : 'cannot read or change routes until it has its password'}`,
     {
       next: [
-        patroni && 'After a restore, keep the order of “Restore under Patroni” in docs/restore.md.',
+        patroni && 'After a restore, keep the order of “Restore under Patroni” in docs/patroni.md.',
         patroni && OTHER_UNIT,
         `On each node, ${configure}. Then restart ${TITLES[program]} there${patroni ? ':' : '.'}`,
         patroni && [systemctl('restart', [prefix]), RESTART_VIP_MANAGER],

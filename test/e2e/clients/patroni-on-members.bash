@@ -71,9 +71,9 @@ enable_old_authentication() {
   on_nodes sh -c 'printf "  username: pg\n  password: old-pg\n" >>/etc/patroni/patroni.yml'
 }
 
-# restart_patroni COMMAND…: follows “Restart Patroni” in docs/clients.md. The command changes the settings
+# restart_patroni COMMAND…: follows “Restart Patroni” in docs/patroni.md. The command changes the settings
 restart_patroni() {
-  local page=(page_commands docs/clients.md 'Restart Patroni') node
+  local page=(page_commands docs/patroni.md 'Restart Patroni') node
   lists_all() { shows_as_leader etcd1 "$1" && on_node etcd1 "$1" | grep -E 'etcd2 .* running'; }
   on_node etcd1 "$("${page[@]}" 1)"
   "$@"

@@ -7,7 +7,7 @@ patroni() { (cd "$ROOT" && node --import tsx test/reliability/clients/patroni-co
 # patroni_up FOLDER [bookworm|sid]: the folder is like those of 13-client-access. The suite selects Patroni's version
 patroni_up() { patroni start "$1" "${2-bookworm}" && date +%s.%3N >"$BATS_FILE_TMPDIR/patroni-since"; }
 
-# Earlier releases of Patroni and etcd need a pause for each restart: see docs/clients.md.
+# Earlier releases of Patroni and etcd need a pause for each restart: see docs/patroni.md.
 needs_current_patroni() { needs sid patroni 4. && needs_etcd 3.5.18; }
 
 # patroni_update FOLDER: copies the folder again, restarts Patroni, and waits for a leader. Pause Patroni first

@@ -155,6 +155,6 @@ test('a TLS migration hands out the folders before it asks to stop serving http'
   })
   await w.run(tls)
   assert.deepEqual(named(text), EVERY_CLIENT)
-  assert.match(text, /Pause Patroni before its restart.*“Restart Patroni” in docs\/clients.md/)
+  assert.match(text, /Pause Patroni before its restart.*“Restart Patroni” in docs\/patroni.md/)
   assert.equal(await w.run(writeFolders), 0)
 })

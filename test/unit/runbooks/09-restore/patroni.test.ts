@@ -85,7 +85,7 @@ test('the old keys that choose a primary are deleted after the replicas stop, an
     'sync',
   ])
   assert.ok(
-    readFileSync(new URL('../../../../docs/restore.md', import.meta.url), 'utf8').includes(`in ${keys};`),
+    readFileSync(new URL('../../../../docs/patroni.md', import.meta.url), 'utf8').includes(`in ${keys};`),
   )
 })
 
