@@ -26,6 +26,10 @@ test('The example loads without warnings', () => {
   )
 })
 
+for (const name of ['production', 'patroni', 'kubernetes'])
+  test(`examples/${name}.yaml loads without warnings`, () =>
+    assert.deepEqual(loaded(file(`examples/${name}.yaml`))[0]!.warnings, []))
+
 test('The example’s values are the defaults', () => {
   const hosts =
     'members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 }, loadBalancers: { lb1: 10.0.0.21 }'

@@ -1,0 +1,30 @@
+# A cluster for Patroni in production. docs/production.md has the commands, and docs/patroni.md explains the runs.
+clusters:
+  main:                           # choose the name before the first run
+    members:
+      etcd1: 10.0.0.11
+      etcd2: 10.0.0.12
+      etcd3: 10.0.0.13
+    ssh:
+      user: admin                 # needs sudo
+    etcd:
+      version: 3.7.4              # a new release of the runbooks then changes no version
+    firewall:
+      tool: nftables
+      clients: []                 # only the nodes below may connect
+    access:
+      pg:
+        patroni: /service/        # Patroni's namespace. Debian's is /postgresql-common/
+        nodes: [10.0.0.11, 10.0.0.12]  # every machine with Patroni; members or other machines
+    monitoring:
+      from: [10.0.0.5]            # your Prometheus
+    backup:
+      elsewhere:
+        repository: sftp:restic@10.0.0.31:etcd
+        passwordFile: secrets/restic
+        identityFile: secrets/sftp
+        knownHostsFile: secrets/known_hosts
+        pki:                      # the CAs, under an account that no member has
+          repository: sftp:restic-pki@10.0.0.31:etcd
+          passwordFile: secrets/restic-pki
+          identityFile: secrets/sftp-pki
