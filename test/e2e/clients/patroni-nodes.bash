@@ -13,7 +13,7 @@ start_patroni() {
   for node in "${NODES[@]}"; do
     on "$node" sh -ec "cat >/etc/patroni/dcs.yml
       pg_createconfig_patroni --force --port=5432 --hostip=$(address "$node") --network=$(address "$node")/24 17 main
-      sed -i 's/^\( *\)#* *loop_wait: .*/\1loop_wait: 3/' $SETTINGS.yml" <<<"$1"
+      sed -i 's/^\( *\)#* *loop_wait: .*/\1loop_wait: 3/; /^# *- host *all /s/^#//' $SETTINGS.yml" <<<"$1"
   done
   create_vip_settings
   on_nodes sed -i "s,http://127.0.0.1:2379,${VIP_ENDPOINT:-http://$(address etcd1):2379}," "$SETTINGS.vip"
