@@ -1,14 +1,16 @@
 import type { X509Certificate } from 'node:crypto'
 import { join, relative } from 'node:path'
-import { type Advice, notice, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { type Advice, notice, Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Cluster, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { clientsOf } from '../../etcd/clients/endpoints.ts'
-import { readNodes } from '../../etcd/clients/nodes/delivery.ts'
+import { undelivered } from '../../etcd/clients/nodes/deliver.ts'
+import { foldersWithNodes, readNodes } from '../../etcd/clients/nodes/delivery.ts'
 import { notCurrent, sourceAddresses } from '../../etcd/clients/nodes/ready.ts'
 import { SEE_RESTART } from '../../etcd/clients/patroni.ts'
 import { listedNamespaces } from '../../etcd/clients/search.ts'
+import { deliverFolders, updateFolders } from '../../etcd/clients/update-folders.ts'
 import { type ClusterSpec, hostsOf } from '../../etcd/inventory/cluster.ts'
 import { type CaKind, caPaths } from '../../etcd/pki/ca.ts'
 import { isRotating, managedCas, oldCas } from '../../etcd/pki/ca-lifecycle.ts'
@@ -57,6 +59,20 @@ export async function notUpdated(cluster: Cluster, cas: X509Certificate[]): Prom
   const updated = current.filter(({ folder }) => !clients.some(({ path }) => path === folder.certificate))
   const names = [...updated.map(({ folder }) => folder.user), ...(await sourceAddresses(updated))]
   return clients.filter(({ name }) => !names.includes(name))
+}
+
+/** --clients-updated stands in only for a node that is down. @throws Problem if another node still needs the old CA */
+export async function updateNodes(run: Run) {
+  const folders = foldersWithNodes(run.cluster)
+  if (!folders.length) return
+  if (await updateFolders(run, folders)) await deliverFolders(run)
+  const nodes = (await readNodes(run.cluster)).filter(({ node }) => !node.unreachable)
+  const problem = nodes.some(notCurrent) && (undelivered(run.cluster) ?? nodes.map(notCurrent).find(Boolean))
+  const state = 'the old client CA is still trusted, so every client keeps working'
+  await run.checkRealRun(
+    'Check that no node needs the old CA',
+    problem && new Problem(problem.exit, problem.message, { ...problem.details, state }),
+  )
 }
 
 /** Members cannot detect which CA a client has loaded, so the operator must confirm the restarts. */
