@@ -22,7 +22,7 @@ const withoutControls = (text: string) =>
 
 // The inventory refuses passwords, but its error must not print them. The stars keep the columns of the carets.
 const PASSWORD_IN_URL = /(:\/\/[^\s/:@]{0,99}:)(\S{1,999})(?=@)/g
-const PASSWORD_KEY = /(pass(?:word|phrase)["']?: )([^,}]+)/gi
+const PASSWORD_KEY = /((?:password|passphrase|_pass)["']?: ?)((?:"[^"]*"|'[^']*')?[^,}]*)/gi
 const hide = (text: string, pattern: RegExp) =>
   text.replace(pattern, (_, start: string, secret: string) => start + '*'.repeat(secret.length))
 
@@ -30,7 +30,7 @@ const sanitize = (text: string) => hide(withoutControls(text), PASSWORD_IN_URL)
 
 /** A value for a message: in backticks, and at most 60 characters. */
 export const quoted = (value: unknown): string => {
-  const text = sanitize(String(value))
+  const text = hide(sanitize(String(value)), PASSWORD_KEY)
   return `\`${text.length > 60 ? `${text.slice(0, 60)}…` : text}\``
 }
 

@@ -39,6 +39,8 @@ for (const lines of [
   ['backup: { elsewhere: { repository: "rest:https://me:hunter2@store/", passwordFile: a } }'],
   ['install: { from: mirror, url: "https://me:a@hunter2@mirror" }', 'domain: “a”'],
   ['ssh: { sudoPassword: a hunter2 }'],
+  ['ssh: { sudoPassword:hunter2 }'],
+  ['ssh: { become_pass: "a, hunter2" }'],
 ])
   test(`an error hides the password in ${lines[0]}`, () => {
     const message = usageError(() => loaded(withLines(...lines)))
