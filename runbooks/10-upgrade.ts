@@ -14,9 +14,7 @@ import backup from './08-backup.ts'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
 import { takeBackup } from './etcd/backup/save.ts'
 import { noRoomForBackup } from './etcd/backup/space.ts'
-import { demotionRisk } from './etcd/clients/patroni.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
-import { wouldStopUnits } from './etcd/cluster/dependent-units.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from './etcd/cluster/quota.ts'
 import {
@@ -110,8 +108,10 @@ export default runbook(
     const planned = membersToChange(run, state)
     // Patch releases share their data format, so a rollback needs neither a backup nor space for one.
     const needsBackup = planned.some(changesMinor)
+    const verb = options.own.has('back') ? 'Downgrade' : 'Upgrade'
+    const service = guardedService(run, verb)
     if (planned.length) {
-      const risk = [wouldStopUnits(planned), demotionRisk(state, options.allowDowntime)]
+      const risk = service.harm?.(await service.order(planned))
       // A rehearsal stops no member, so Patroni needs no pause yet.
       if (options.own.has('rehearse')) await report(risk)
       else await run.checkRealRun('Check that clients tolerate a restart', risk)
@@ -119,8 +119,6 @@ export default runbook(
     if (needsBackup) await checkCapacity(run, state)
     if (options.own.has('rehearse')) return rehearseUpgrade(run, onOtherVersion(state))
 
-    const verb = options.own.has('back') ? 'Downgrade' : 'Upgrade'
-    const service = guardedService(run, verb)
     if (planned.length) {
       await reportDiagnosis(run)
       await showDrift(run, planned, memberSettings)
@@ -279,7 +277,7 @@ function settingsFor(planned: Host[]) {
 
 /** Repeats the health checks before each restart. */
 function guardedService(run: Run, verb: string): Service {
-  const etcd = etcdService(run, { refuseIf: quotaTooSmall })
+  const etcd = etcdService(run, { refuseIf: quotaTooSmall, rollsBack: verb === 'Downgrade' })
   return {
     ...etcd,
     verb,

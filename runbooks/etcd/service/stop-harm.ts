@@ -5,11 +5,15 @@ import { recheck } from '../../../lib/steps/wait.ts'
 import { brokenClients } from '../clients/local-clients.ts'
 import { demotionRisk } from '../clients/patroni.ts'
 import { dependentUnits } from '../cluster/dependent-units.ts'
+import { harmfulSettings } from '../cluster/harmful-settings.ts'
 import { inspect, inspectMembers } from '../cluster/state.ts'
 
 type Stop = {
-  /** After a `restart`, the default, the member starts with its own settings. Nothing refuses a `repair`. */
-  purpose?: 'restart' | 'removal' | 'repair'
+  /**
+   * After a `restart`, the default, the member starts with its own settings. Nothing refuses a `repair`.
+   * A `rollback` is a restart whose first stop may repair a client.
+   */
+  purpose?: 'restart' | 'rollback' | 'removal' | 'repair'
   /** Accepts a demotion of PostgreSQL. The default is --allow-downtime. */
   allowDowntime?: boolean
   /** False if the caller does not call `pauseBeforeStop`. */
@@ -45,13 +49,14 @@ export async function harmOfStop(
   const up = members.filter(({ name, status }) =>
     unlisted ? unlisted.some(one => one.name === name) : status,
   )
-  const isRestart = purpose === 'restart'
+  const isPlanned = purpose !== 'removal' && up.length === members.length
   return allProblems([
     // --allow-downtime does not lift this refusal, because the repair stops nothing.
     asRefusal(dependentUnits(up)),
     dependentUnits(except(members, up)),
     dependentUnits(hosts.filter(({ role }) => role !== 'member')),
-    isRestart && up.length === members.length && brokenClients(cluster, hosts).map(asRefusal),
+    isPlanned && brokenClients(cluster, purpose === 'rollback' ? hosts.slice(0, 1) : hosts).map(asRefusal),
+    isPlanned && up.map(harmfulSettings),
     (unlisted ?? up).length > 0 &&
       demotionRisk(await inspect(cluster), allowDowntime, { stopping: unlisted ? undefined : up, pauses }),
   ])

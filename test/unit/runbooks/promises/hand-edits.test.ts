@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import cluster from '../../../../runbooks/04-cluster.ts'
+import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import all from '../../../../runbooks/all.ts'
 import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
@@ -68,6 +69,14 @@ describe('No run starts etcd with a harmful edit', () => {
       await w.run(all)
       assert.deepEqual([restarted(w), await w.run(all), await findings(w)], [[], 0, ''])
     })
+
+  test('an edit on a later member refuses a new CA before its question', async () => {
+    const w = await secured()
+    edit(w, 3, add('force-new-cluster: true'))
+    w.asked.length = 0
+    await assert.rejects(w.run(rotate, ['--ca']), { exit: 5, message: /^etcd3 has force-new-cluster/ })
+    assert.deepEqual([w.asked, w.log], [[], []])
+  })
 
   test('a rollback does not bring the edit back', async () => {
     const w = await secured()

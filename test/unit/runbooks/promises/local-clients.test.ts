@@ -3,11 +3,13 @@ import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { BOOT_ID } from '../../../../lib/steps/boot.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
+import upgrade from '../../../../runbooks/10-upgrade.ts'
 import reboot from '../../../../runbooks/18-reboot.ts'
+import { readStatus } from '../../../../runbooks/etcd/health/status/status.ts'
 import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { started } from '../../simulation/started.ts'
-import { restarted, skipWaits } from './fixture.ts'
+import { restarted, type Secured, secured, skipWaits, withEtcd } from './fixture.ts'
 
 const MARKER = '/var/lib/etcd-runbooks/clients'
 const RUNNING = { ActiveState: 'active', MainPID: '9', UnitFileState: 'enabled' }
@@ -115,4 +117,36 @@ test('a broken client does not block the repair of a member, or a revocation', a
   assert.ok(!stops().includes('etcd1'))
   await restartAll(true)
   assert.ok(stops().includes('etcd1'))
+})
+
+test('status fails until the client works again', async t => {
+  const { w, fragile } = await stoppedAtClient(t)
+  const levels = async () => {
+    let found: string[] = []
+    await w.run(async run => {
+      const { findings } = await readStatus(run.cluster)
+      found = findings.flatMap(({ kind, level }) => (kind === 'local-client' ? level : []))
+    })
+    return found
+  }
+  assert.deepEqual(await levels(), ['fail'])
+  fragile.clear()
+  assert.deepEqual(await levels(), [])
+})
+
+test('an upgrade that has broken a client does not go on, and its rollback starts on that machine', async t => {
+  const w: Secured = await secured(['etcd: { version: 3.6.14 }'], {
+    query: (host, query) => {
+      if (!/^output (local_clients|connected_programs)/.test(query)) return
+      return host.name === 'etcd3' && w.on('etcd3').version !== '3.6.14' ? '' : 'kube-apiserver'
+    },
+  })
+  skipWaits(t)
+  const [newer, message] = [withEtcd(w.demo, { version: '3.6.17' }), /^kube-apiserver on etcd3/]
+  await assert.rejects(w.run(upgrade, [], newer), { exit: 1, message })
+  w.asked.length = 0
+  await assert.rejects(w.run(upgrade, [], newer), { exit: 5, message })
+  assert.deepEqual(w.asked, [])
+  await w.run(upgrade, ['--back'])
+  assert.deepEqual(restarted(w), ['etcd2', 'etcd3', 'etcd3', 'etcd2'])
 })
