@@ -97,17 +97,15 @@ is_refused() {
   at "$STORE" rm -r /home/restic-pki/etcd
   git init -q
 
-  step 1
+  step 1 <"$CLIENTS/reports/password"
   [ -z "$(git status --porcelain pki)" ]
-  for client in billing reports; do cp pki/main/client-ca.crt "$CLIENTS/$client/ca.crt"; done
-  restart_all_clients
-  step 3 <"$CLIENTS/reports/password"
-  step 4
-  step 5
+  step 2
+  run -5 step 3
+  [[ $output == *'may cut off billing'* ]]
   clients_write
   default_client_works
   restart_all_clients pki/main/access
-  step 6
+  step 4
   clients_write
   default_client_works
   hand_out_folders

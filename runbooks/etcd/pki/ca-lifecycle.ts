@@ -108,11 +108,12 @@ export const confirmClients = (cluster: ClusterSpec): void => rmSync(clientsMark
 
 /** Creates a signing CA in a directory that has none, next to the `old` CAs (PEM). Nothing cross-signs it. */
 export const addFirstCa = async (cluster: ClusterSpec, kind: CaKind, old: string): Promise<void> => {
-  const { certificate, key } = caPaths(cluster, kind)
+  const files = caPaths(cluster, kind)
   if (kind === 'client') replaceFile(clientsMarker(cluster), '', 0o600)
-  // It may be the key of an old CA.
-  if (existsSync(key)) renameSync(key, backupPath(key))
-  writeOnce(certificate, (await signCa(cluster, kind, key, new Date())) + old, 0o644)
+  // These may belong to an old CA.
+  for (const path of [files.key, nextKey(cluster, kind), crossSignedPath(files)])
+    if (existsSync(path)) renameSync(path, backupPath(path))
+  writeOnce(files.certificate, (await signCa(cluster, kind, files.key, new Date())) + old, 0o644)
 }
 
 /** Makes the next CA the signing CA. Keeps a copy of the old key. */

@@ -11,6 +11,7 @@ import { addFirstCa, reminderToBackUpPki } from '../../etcd/pki/ca-lifecycle.ts'
 import { keptNames } from '../../etcd/pki/host-names.ts'
 import { lostNames } from '../../etcd/pki/losses.ts'
 import { harmOfStop } from '../../etcd/service/stop-harm.ts'
+import { checkTrust } from '../05-pki/checks.ts'
 import { clientsWithoutNodes } from '../05-pki/clients.ts'
 
 // pki/ has no key of a CA that the members trust: the cluster was adopted or moved, or the key is lost.
@@ -57,6 +58,7 @@ async function showEffects({ cluster, members, losses, report }: Run) {
 export async function createFirstCas(run: Run, old: Map<CaKind, string>) {
   const { cluster, options } = run
   const ofClients = old.get('client')
+  await checkTrust(run)
   if (ofClients) {
     await checkNodes(run, ofClients)
     await showEffects(run)

@@ -63,10 +63,7 @@ old_user() {
 # The members' certificate is not that of a user.
 enable_old_authentication() {
   old_user root "--new-user-password=$ROOT_PASSWORD"
-  old_user billing --no-password
-  old_user reports --new-user-password=old-reports
   old_user pg --new-user-password=old-pg
-  echo old-reports >"$CLIENTS/reports/password"
   old_etcdctl auth enable
   on_nodes sh -c 'printf "  username: pg\n  password: old-pg\n" >>/etc/patroni/patroni.yml'
 }
@@ -80,17 +77,6 @@ restart_patroni() {
   for node in etcd2 etcd1; do on_node $node "$("${page[@]}" 2)"; done
   eventually 120 lists_all "$("${page[@]}" 3)"
   on_node etcd1 "$("${page[@]}" 4)"
-}
-
-# Runs the commands in the README.md of Patroni's folder.
-install_certificates() {
-  tar -c -C pki/main/access pg >"$BATS_TEST_TMPDIR/folder"
-  on_nodes sh -ec "tar -x -C /root; cd /root/pg; $(grep '^    install ' pki/main/access/pg/README.md)" <"$BATS_TEST_TMPDIR/folder"
-}
-
-install_folder() {
-  install_certificates
-  on_nodes install -m 600 -o postgres /root/pg/patroni.yml /etc/patroni
 }
 
 started() { on etcd1 patroni-node sql -c 'select inet_server_addr(), pg_postmaster_start_time()'; }

@@ -8,6 +8,7 @@ import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
 import { clientCaFile, pair, peerCaFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { addNextCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { certificatesIn, issuerAmong } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -147,4 +148,25 @@ test('a clone without pki/ replaces the CAs only after --accept-record', async (
   await w.run(rotate, REPLACE, demo)
   assertReplaced({ ...w, demo }, old)
   await assert.rejects(w.run(all), { exit: 5 })
+})
+
+test('the leftovers of a lost CA do not count as a part of the new CA', async () => {
+  const w = await secured()
+  await w.run(rotate, REPLACE)
+  await addNextCa(w.demo, 'client')
+  const old = local(w, 'client-ca.crt')
+  for (const end of ['crt', 'key']) rmSync(join(w.demo.pki.directory, `client-ca.${end}`))
+  await w.run(rotate, ['--ca', 'client', '--finish'])
+  assertReplaced(w, old)
+  assert.equal(await w.run(all), 0)
+})
+
+test('members that allow only the old name of the peers get no new CA', async () => {
+  const w = await adopted()
+  const peers = { 'allowed-cn': ['member-etcd1', 'member-etcd2', 'member-etcd3'] }
+  w.demo.etcd.config = { 'peer-transport-security': peers }
+  await w.run(all)
+  w.demo.pki.from = undefined
+  await assert.rejects(w.run(rotate, REPLACE), { exit: 5, message: /would lack the name/ })
+  assert.equal(existsSync(join(w.demo.pki.directory, 'client-ca.crt')), false)
 })
