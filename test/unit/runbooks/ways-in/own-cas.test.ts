@@ -170,3 +170,15 @@ test('members that allow only the old name of the peers get no new CA', async ()
   await assert.rejects(w.run(rotate, REPLACE), { exit: 5, message: /would lack the name/ })
   assert.equal(existsSync(join(w.demo.pki.directory, 'client-ca.crt')), false)
 })
+
+test('--finish is refused for a client that has connected during the run', async () => {
+  let isConnected = false
+  const w = await secured([], {
+    output: (_, script) => (isConnected && script.startsWith('connected') ? '10.0.0.99:1' : undefined),
+  })
+  for (const end of ['crt', 'key']) rmSync(join(w.demo.pki.directory, `client-ca.${end}`))
+  w.onRequest(() => {
+    isConnected = w.log.some(line => line.includes('put_pair'))
+  })
+  await assert.rejects(w.run(rotate, REPLACE), { exit: 5, message: /old client CA may cut off 10.0.0.99/ })
+})
