@@ -53,7 +53,9 @@ patroni_pids() { on_nodes systemctl show -p MainPID --value patroni@17-main; }
   undisturbed run -5 runbook all --yes --confirm-cluster "$LAB"
   has_folder
   on_nodes grep -q "# the shop's etcd" "$SETTINGS.yml"
-  on_nodes sh -c "diff $SETTINGS.yml.before $SETTINGS.yml | grep -v 'etcd\|protocol\|hosts\|:2379'| grep '^[<>]' && exit 1 || :"
+  run -1 on lb1 diff "$SETTINGS.yml.before" "$SETTINGS.yml"
+  [[ $output == *'> '*'protocol: https'* ]]
+  run -1 grep -vE '^[^<>]|etcd|protocol|hosts|:2379' <<<"$output"
   survives_switchover
 }
 

@@ -3,7 +3,7 @@
 # So a process counts only if root has defined it: in a unit, as a pod in the host's network, or below k0s.
 
 supervisor_of() { # PID NAME: prints the unit and its properties, or nothing for a pod. Fails for any other process
-  cgroup=$(sed -nE 's,^(0:|[0-9]+:name=systemd):,,p' "/proc/$1/cgroup" | head -n 1)
+  cgroup=$(sed -nE 's,^(0:|[0-9]+:name=systemd):(/.),\2,p' "/proc/$1/cgroup" | head -n 1)
   case $cgroup in
     /kubepods* | /system.slice/k0s*.service*)
       [ "$(readlink "/proc/$1/ns/net")" = "$(readlink /proc/1/ns/net)" ] &&
