@@ -41,11 +41,12 @@ function reasonToPostpone({ hasProcess, style, cluster }: Member) {
 /** The copy of etcd.yaml begins with the next start. So its line alone waits until a run starts or restarts the member. */
 export function unlessOnlyCopyIsNew(member: Member, unitResource: Resource): Resource {
   const before = member.settingsTexts[unitFile]
-  const mayWait = member.hasProcess && !pendingSettings(member).length
+  const lacksCopy = member.style === 'file' && before && withoutCopyOfConfig(before) === before
+  if (!lacksCopy || !member.hasProcess || pendingSettings(member).length) return unitResource
   return async host => {
-    const [change] = await compare(host, [unitResource])
+    const [change, isOutdated] = await Promise.all([unitResource(host), restartIfOutdated(host)])
     const isOnlyCopy = change?.text && withoutCopyOfConfig(change.text) === before
-    return mayWait && isOnlyCopy && !(await restartIfOutdated(host)) ? undefined : change
+    return isOnlyCopy && !isOutdated ? undefined : change
   }
 }
 

@@ -13,6 +13,14 @@ test('an installation resumes after a kill at any command', async () => {
   )
 })
 
+test('a second run needs at most four round trips for each member', async () => {
+  const w = simulate(withConfig())
+  await w.run(install)
+  const { probes } = w.counts
+  assert.equal(await w.run(install), 0)
+  assert.ok(w.counts.probes - probes <= 4 * 3)
+})
+
 const POSTRM = '/var/lib/dpkg/info/etcd-server.postrm'
 const HOLD = 'apt-mark hold -qq etcd-server'
 const KEEP = `keep_data_on_purge ${POSTRM}`

@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import install from '../../../runbooks/01-install.ts'
 import unit from '../../../runbooks/02-unit.ts'
+import { withoutCopyOfConfig } from '../../../runbooks/etcd/config/unit.ts'
+import { unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { assertResumes } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
@@ -23,4 +25,18 @@ test('a changed unit of a running member leads to 04-cluster', async () => {
   w.write('etcd1', path, first!.files.get(path)!.text!.replace('[Service]', '[Service]\nNice=-5'))
   await w.run(unit)
   assert.match(adviceText(w.next()), /not applied.*04-cluster/s)
+})
+
+test('a unit that makes no copy of etcd.yaml stays, and its process is read without a round trip of its own', async () => {
+  const w = await started()
+  const roundTrips = async () => {
+    const { probes } = w.counts
+    assert.equal(await w.run(unit), 0)
+    return w.counts.probes - probes
+  }
+  const usual = await roundTrips()
+  const [first] = w.machines.values()
+  w.write('etcd1', unitFile, withoutCopyOfConfig(first!.files.get(unitFile)!.text!))
+  assert.equal(await roundTrips(), usual)
+  assert.doesNotMatch(adviceText(w.next()), /not applied/)
 })
