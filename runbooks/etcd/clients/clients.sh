@@ -32,19 +32,28 @@ auth_state() { # CERTIFICATE KEY: prints `on`, `off`, or etcdctl's error
 
 # While authentication is off, a client can create any name. So only the JSON has all names, and none can forge a line.
 # Each name needs a request, so only the given names are read in detail.
-users_and_roles() { # NAME...: prints `users JSON`, `user NAME JSON`, and the same for roles, or etcdctl's error
-  for kind in user role; do
-    if ! all=$(etcdctl "$kind" list -w json 2>&1) || ! names=$(etcdctl "$kind" list 2>&1); then
-      printf '%s\n' "$all" "${names-}"
-      return 0
-    fi
-    printf '%ss %s\n' "$kind" "$(printf '%s\n' "$all" | tail -n 1)"
-    printf '%s\n' "$names" | grep -axF -e "$(printf '%s\n' "$@")" | grep -ax '[^{][^{]*' | sort -u | while IFS= read -r name; do
-      printf '%s %s ' "$kind" "$name"
-      etcdctl "$kind" get -w json -- "$name" </dev/null || echo
-    done
+list_and_get() { # user|role NAME...: prints `users JSON` and `user NAME JSON`, or fails with etcdctl's error
+  kind=$1
+  shift
+  if ! all=$(etcdctl "$kind" list -w json 2>&1) || ! names=$(etcdctl "$kind" list 2>&1); then
+    printf '%s\n' "$all" "${names-}"
+    return 1
+  fi
+  printf '%ss %s\n' "$kind" "$(printf '%s\n' "$all" | tail -n 1)"
+  printf '%s\n' "$names" | grep -axF -e "$(printf '%s\n' "$@")" | grep -ax '[^{][^{]*' | sort -u | while IFS= read -r name; do
+    printf '%s %s ' "$kind" "$name"
+    etcdctl "$kind" get -w json -- "$name" </dev/null || echo
   done
-  echo complete
+}
+
+users_and_roles() { # NAME...: reads both at the same time. Without an error, the last line is `complete`
+  { list_and_get role "$@" && echo complete; } >"$SESSION/roles" &
+  if list_and_get user "$@"; then
+    wait $! || :
+    cat "$SESSION/roles"
+  else
+    wait $! || :
+  fi
 }
 
 # Leaves out etcd, whose gateway connects to its own member, and HAProxy, backups and the runbooks.

@@ -30,6 +30,9 @@ const parsePermission = ({ permType = 0, key = '', range_end = '' }: PermissionJ
     .flatMap((bound, at) => (bound === '\0' ? ['', '--from-key'][at]! : bound || [])),
 })
 
+/** Each name needs two requests, which run at the same time. */
+const USERS_IN_SCRIPT = 50
+
 /**
  * All users and roles. Only admins, clients of the inventory and the names in `also` have their roles and permissions.
  * @throws Problem exit 1 if etcd does not list them
@@ -37,9 +40,8 @@ const parsePermission = ({ permType = 0, key = '', range_end = '' }: PermissionJ
 export const readUsersAndRoles = (member: Host, also: string[] = []): Promise<UsersAndRoles> =>
   member.cluster.facts.derive(`users ${member.name} ${also}`, async () => {
     const names = [...(await adminUsers(member)), ...clientNames(member.cluster), ...also]
-    const parts = await inParts(member.cluster, ['read', 'users'], names, part =>
-      listUsersAndRoles(member, part),
-    )
+    const list = (part: string[]) => listUsersAndRoles(member, part)
+    const parts = await inParts(member.cluster, ['read', 'users'], names, list, USERS_IN_SCRIPT)
     return parseUsersAndRoles(parts.flat())
   })
 

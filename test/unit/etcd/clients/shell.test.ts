@@ -69,6 +69,21 @@ test('users that a client has created cause no further request', async t => {
   assert.equal(output, 'users {}\nuser team {}\nroles {}\nrole team {}\ncomplete')
 })
 
+test('users and roles are read at the same time', async t => {
+  const box = sandbox(t)
+  const waitForRole = `timeout 30 sh -c 'until [ -e ${box.at('role')} ]; do sleep 0.1; done'`
+  box.stub('etcdctl', `case $* in *'role list') : >${box.at('role')} ;; *'user list') ${waitForRole} ;; esac`)
+  await box.run([call(['users_and_roles', 'team'])], { CLIENT_PORT: '2379' })
+  assert.match(box.read('printed')!, /^complete$/m)
+})
+
+test('the error of either list is the last line', async t => {
+  for (const kind of ['user', 'role']) {
+    const etcdctl = `case $* in *'${kind} list'*) echo 'Error: no leader' >&2; false ;; *) echo {} ;; esac`
+    assert.match((await printed(t, ['users_and_roles', 'team'], etcdctl))!, /Error: no leader$/)
+  }
+})
+
 test('more users cause no further search for the address of the member', async t => {
   const searches = async (...names: string[]) => {
     const box = sandbox(t)

@@ -8,6 +8,7 @@ import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
 import { findPrefixes } from '../../../../runbooks/etcd/clients/search.ts'
+import { readUsersAndRoles } from '../../../../runbooks/etcd/clients/users.ts'
 import { recordFile } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { simulatedUsers, site } from '../../etcd/clients/site.ts'
 import { findingsOf } from '../guards/fixture.ts'
@@ -33,7 +34,7 @@ const newCluster = async () => {
   return { w, etcd }
 }
 
-/** The files and directory entries that `work` reads in pki/, and the most users that one script names. */
+/** The files and directory entries that `work` reads in pki/, and the most users that one script changes or logs in. */
 const measure = async (w: Secured, work: () => Promise<unknown>) => {
   const { readFileSync, readdirSync } = fs
   const counts = { reads: 0, usersInScript: 0 }
@@ -49,7 +50,7 @@ const measure = async (w: Secured, work: () => Promise<unknown>) => {
     counts.usersInScript = Math.max(counts.usersInScript, new Set(script.match(/\b(old|new)-\d+/g)).size)
     return false
   }
-  w.failReads((_, script) => countUsers(script))
+  w.failReads((_, script) => !script.startsWith('users_and_roles') && countUsers(script))
   w.onRequest((_, { text }) => void countUsers(text))
   Object.assign(fs, { readFileSync: counting(readFileSync), readdirSync: counting(readdirSync) })
   syncBuiltinESMExports()
@@ -108,6 +109,18 @@ test('Ctrl-C between two folders keeps their certificates recorded, and the same
   assert.deepEqual(recorded, ['new-0', 'new-1'])
   await w.run(access)
   assert.deepEqual([etcd.on, etcd.users.size], [true, 5])
+})
+
+test('many users are read in several scripts', async () => {
+  const { w, demo } = await site()
+  demo.access = clients('new', 120)
+  const sizes: number[] = []
+  w.failReads((_, script) => {
+    if (script.startsWith('users_and_roles')) sizes.push(script.split(' ').length - 1)
+    return false
+  })
+  await w.run(({ members }) => readUsersAndRoles(members[0]!))
+  assert.deepEqual(sizes, [50, 50, 21])
 })
 
 test('many namespaces are searched in several scripts, and the search is incomplete if one of them fails', async () => {
