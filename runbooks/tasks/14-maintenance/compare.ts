@@ -17,7 +17,7 @@ import { differentData } from '../../etcd/health/data-choice.ts'
 import { commandTimeoutFlag, dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { requireGuards } from '../../etcd/launcher/exceptions.ts'
 import { GUARD_NAMES } from '../../etcd/launcher/guards.ts'
-import { whileDrained } from '../../etcd/network/drain.ts'
+import { endDrains, whileDrained } from '../../etcd/network/drain.ts'
 import { leaderLast, transferLeadership, untilHealthy } from '../../etcd/service/restart.ts'
 import { neededByClients } from './pause.ts'
 
@@ -55,6 +55,7 @@ export async function compareData(run: Run) {
         ${untilHealthy(await inspectMember(host))}`
     })
   }
+  await endDrains(run)
   for (const member of members) await change(`Hash the keys of ${member.name}`, [member], hashKeys, slow)
   if (!options.dryRun) await check(SAME_DATA, differentHashes(members, ofSameRevisions(hashes)))
 }
