@@ -37,8 +37,10 @@ const at = (id: number, revision: number, probe_commit = ''): Overrides => ({
     probe_commit,
   },
 })
-const leaderThatReads = (revision: number) => ({
-  outputs: { ...at(1, 10).outputs, 'get health': `"revision":${revision}` },
+/** etcd1 and etcd2. The leader reads this revision. */
+const majorityThatReads = (revision: number) => ({
+  etcd1: { outputs: { ...at(1, 10).outputs, 'get health': `"revision":${revision}` } },
+  etcd2: at(2, 10),
 })
 const findings = async (hosts: Hosts) =>
   (await statusWith(hosts)).findings
@@ -49,7 +51,7 @@ const FAULTS: [string, Hosts, RegExp][] = [
   [
     'a newer member that starts after a majority was set back',
     {
-      etcd1: leaderThatReads(10),
+      ...majorityThatReads(10),
       etcd3: { ...at(3, 28, 'unknown'), units: { 'etcd.service': { ActiveState: 'activating' } } },
     },
     /^.*must choose.*etcd3 \(revision 28/,
@@ -77,12 +79,12 @@ const FAULTS: [string, Hosts, RegExp][] = [
   ['an unknown error', { etcd3: crashes('fatal error: fault') }, /^etcd3 .*04-cluster.* --replace etcd3\n/],
   [
     'a majority that was set back',
-    { etcd1: leaderThatReads(10), etcd3: at(3, 28, 'stalled') },
+    { ...majorityThatReads(10), etcd3: at(3, 28, 'stalled') },
     /^.*must choose.*etcd3 \(revision 28.*--keep etcd3.*--replace etcd3\n(?!etcd3)/,
   ],
   [
     'a newer member that follows an older majority',
-    { etcd1: leaderThatReads(10), etcd3: at(3, 13) },
+    { ...majorityThatReads(10), etcd3: at(3, 13) },
     /^.*must choose.*etcd3 \(revision 13.*--keep etcd3/,
   ],
   [
@@ -117,7 +119,7 @@ const HARMLESS: [string, Hosts][] = [
   ],
   ['a stopped unit', { etcd3: crashes(TORN, {}, 'inactive') }],
   ['an old member that can still vote', { etcd1: NO_LEADER, etcd2: NO_SSH, etcd3: crashes(SET_BACK) }],
-  ['a follower that was read after the leader', { etcd1: leaderThatReads(11), etcd3: at(3, 11) }],
+  ['a follower that was read after the leader', { ...majorityThatReads(11), etcd3: at(3, 11) }],
   ['a leader with a hung disk', { etcd1: at(1, 10, 'stalled'), etcd3: at(3, 11, 'stalled') }],
 ]
 for (const [name, hosts] of HARMLESS)

@@ -51,6 +51,16 @@ const servers = (...states: string[]) => ({
 const FAULTS: [fault: string, finding: string, hosts: Hosts, inventory?: object][] = [
   ['a stopped member', 'fail member-down', { etcd2: DOWN }],
   [
+    'a client that has not worked since a restart',
+    'fail local-client',
+    {
+      etcd2: {
+        texts: { '/var/lib/etcd-runbooks/clients': '{"clients":["app.service"]}' },
+        units: { 'app.service': STOPPED },
+      },
+    },
+  ],
+  [
     'an expired peer certificate',
     'fail certificate',
     withText('etcd2', '/etc/etcd/ssl/peer/tls.crt', lasting(-1)),
