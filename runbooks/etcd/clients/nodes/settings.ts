@@ -30,18 +30,19 @@ export const asValues = (value: unknown): Values | undefined =>
 export const parseYaml = (text: string): Values | undefined =>
   asValues(attempt(() => yaml().parse(text, OPTIONS)))
 
-const VARIABLE = /^[ \t]*(\w+)=(.*)/
+const VARIABLES = /^[ \t]*(\w+)[ \t]*=(.*)/gm
+/** A backslash or an open quote continues a value on the next line. */
+const CONTINUED = /\\$|^[ \t]*\w+[ \t]*=[ \t]*("[^"\n]*|'[^'\n]*)$/m
 
 /** The variables of a file for EnvironmentFile=, without their quotes. */
 export const parseEnvironment = (text: string): Values =>
   Object.fromEntries(
-    text.split('\n').flatMap(line => {
-      const [, name, value = ''] = VARIABLE.exec(line) ?? []
-      const unquoted = value
+    [...text.matchAll(VARIABLES)].map(([, name, value = '']) => [
+      name,
+      value
         .trim()
-        .replace(/^"(.*)"$|^'(.*)'$/, (_, double, single) => double?.replace(/\\(["\\`$])/g, '$1') ?? single)
-      return name ? [[name, unquoted]] : []
-    }),
+        .replace(/^"(.*)"$|^'(.*)'$/, (_, double, single) => double?.replace(/\\(["\\`$])/g, '$1') ?? single),
+    ]),
   )
 
 /** @throws Problem if the file is missing, or if an edit could not write it back as it is */
@@ -60,32 +61,47 @@ const withEdits = (values: Values, edits: Edits): Values =>
 const needed = (values: Values, edits: Edits): Edits =>
   Object.fromEntries(Object.entries(edits).filter(([key, value]) => !isDeepStrictEqual(values[key], value)))
 
-/** Applies the edits to one top-level entry. Only that entry is formatted again, and it keeps its comments. */
-const editEntry = (text: string, entry: string, edits: Edits, isSection: boolean): string => {
-  const { isMap, isNode, isScalar, parseDocument, visit } = yaml()
-  const { contents } = parseDocument(text, OPTIONS)
-  const { key, value } = (isMap(contents) && contents.items.findLast(one => String(one.key) === entry)) || {}
-  const from = isNode(key) ? key.range![0] : text.length
-  const rest = isNode(value) ? value.range![1] : from
-  const to =
-    text[rest - 1] === '\n' || from === text.length ? rest : text.indexOf('\n', rest) + 1 || text.length
-  const document = parseDocument(text.slice(from, to) || '{}', OPTIONS)
-  for (const [name, value] of Object.entries(edits)) {
-    const path = isSection ? [entry, name] : [name]
-    const old = document.getIn(path, true)
-    if (value === undefined) document.deleteIn(path)
-    else if (isScalar(old) && typeof value === 'string') Object.assign(old, { value, type: undefined })
-    else {
-      const comments: string[] = []
-      if (isNode(old))
-        visit(old, { Node: (_, one) => void comments.push(one.commentBefore ?? '', one.comment ?? '') })
-      const commentBefore = comments.filter(Boolean).join('\n') || undefined
-      document.setIn(path, Object.assign(document.createNode(value), { commentBefore }))
-    }
-  }
-  const isEmpty = isMap(document.contents) && !Object.assign(document.contents, { flow: false }).items.length
-  const edited = isEmpty ? '' : document.toString({ lineWidth: 0, directives: false })
-  return `${text.slice(0, from).replace(/(?<=[^\n])$/, '\n')}${edited}${text.slice(to)}`
+const newlineOf = (text: string) => (text.includes('\r\n') ? '\r\n' : '\n')
+
+/** A value on one line. JSON is also YAML. */
+const inline = (value: unknown): string =>
+  typeof value === 'string' && /^[a-z/][\w./-]*$/i.test(value) && parseYaml(`a: ${value}`)?.a === value
+    ? value
+    : JSON.stringify(value, null, 1).replace(/,\n */g, ', ').replace(/\n */g, '')
+
+/** Where the keys of the file or of a section start, and where their values end. Undefined for `{ … }` and for an alias. */
+const entriesOf = (text: string, section?: string) => {
+  const { isCollection, isMap, isNode, parseDocument } = yaml()
+  const endOf = (node: unknown): number =>
+    isCollection(node) && !node.flow
+      ? endOf(isMap(node) ? node.items.at(-1)!.value : node.items.at(-1))
+      : text.slice(0, isNode(node) ? node.range![1] : undefined).trimEnd().length
+  const root = parseDocument(text, OPTIONS).contents
+  const map = section && isMap(root) ? root.items.findLast(({ key }) => String(key) === section)?.value : root
+  if (!isMap(map) || (section && map.flow)) return
+  return map.items.map(({ key, value }) => {
+    const [from, endOfKey] = key.range
+    const indent = text.slice(text.slice(0, from).lastIndexOf('\n') + 1, from).replace(/[^ ]/g, '')
+    return { name: String(key), key: text.slice(from, endOfKey), indent, from, to: endOf(value) }
+  })
+}
+
+/** Sets or removes one key. Comments between the replaced lines move above the key. */
+const editKey = (text: string, name: string, value: unknown, section?: string): string => {
+  const entries = entriesOf(text, section)!
+  const entry = entries.findLast(one => one.name === name)
+  const { key, indent, from, to } = entry ?? entries.at(-1)!
+  const [, comment = '', lineEnd = ''] = /^([ \t]*(?:#.*)?)(\r?\n)?/.exec(text.slice(to))!
+  const [end, newline] = [to + comment.length, newlineOf(text)]
+  if (!entry) return `${text.slice(0, end)}${newline}${indent}${name}: ${inline(value)}${text.slice(end)}`
+
+  const keepsLine = value !== undefined && !text.slice(from, to).includes('\n')
+  const replaced = text.slice(from, keepsLine ? to : end)
+  const lines = [...new (yaml().Lexer)().lex(replaced)].filter(token => token.startsWith('#'))
+  if (value !== undefined) lines.push(`${key}: ${inline(value)}`)
+  if (!lines.length) return text.slice(0, from - indent.length) + text.slice(end + lineEnd.length)
+  const edited = lines.map(line => line.trimEnd()).join(newline + indent)
+  return text.slice(0, from) + edited + text.slice(from + replaced.length)
 }
 
 /** The new text of a YAML file. The edits apply below `section`, if there is one. @throws Problem if other values would change */
@@ -93,11 +109,15 @@ export const editYaml = ({ path, text, values }: SettingsFile, edits: Edits, sec
   const before = section ? (asValues(values[section]) ?? {}) : values
   const changes = needed(before, edits)
   const keys = Object.keys(changes)
-  const wanted = section ? { ...values, [section]: withEdits(before, changes) } : withEdits(values, changes)
+  const after = withEdits(before, changes)
+  const wanted = section ? { ...values, [section]: after } : after
+  // Removals come last, so that a new key finds a line with its indent.
   const edit = () =>
-    section
-      ? editEntry(text, section, changes, true)
-      : keys.reduce((sofar, key) => editEntry(sofar, key, { [key]: changes[key] }, false), text)
+    section && !entriesOf(text, section)
+      ? editKey(text, section, after)
+      : keys
+          .toSorted((a, b) => Number(b in after) - Number(a in after))
+          .reduce((sofar, key) => editKey(sofar, key, changes[key], section), text)
   const edited = keys.length ? attempt(edit) : text
   if (edited === undefined || !isDeepStrictEqual(parseYaml(edited), wanted))
     throw unknownLayout(`an edit of ${section ?? listed(keys)} in ${path} would change other settings`)
@@ -105,18 +125,13 @@ export const editYaml = ({ path, text, values }: SettingsFile, edits: Edits, sec
 }
 
 /** The new text of a file for EnvironmentFile=. A variable keeps its line. */
-export const editEnvironment = ({ path, text, values }: SettingsFile, edits: Edits) => {
-  const changes = needed(values, edits)
-  const keys = Object.keys(changes)
-  if (keys.length && /\\\r?$/m.test(text)) throw unknownLayout(`${path} has a value with several lines`)
-  const lineOf = (key: string) =>
-    changes[key] === undefined ? '' : `${key}=${environmentValue(String(changes[key]))}\n`
-  const kept = text.replace(/.*\n?/g, line => {
-    const [, key = ''] = VARIABLE.exec(line) ?? []
-    return keys.includes(key) ? lineOf(key) : line
-  })
-  const added = keys.flatMap(key => (key in values ? [] : lineOf(key))).join('')
-  return { text: added ? kept.replace(/(?<=[^\n])$/, '\n') + added : kept, keys }
+export const editEnvironment = ({ path, text, values }: SettingsFile, edits: Record<string, string>) => {
+  const keys = Object.keys(needed(values, edits))
+  if (keys.length && CONTINUED.test(text)) throw unknownLayout(`${path} has a value with several lines`)
+  const lineOf = (key: string) => `${key}=${environmentValue(edits[key]!)}`
+  const kept = text.replace(VARIABLES, (line, key) => (keys.includes(key) ? lineOf(key) : line))
+  const added = keys.flatMap(key => (key in values ? [] : lineOf(key) + newlineOf(text))).join('')
+  return { text: added ? kept.replace(/(?<=[^\n])$/, newlineOf(text)) + added : kept, keys }
 }
 
 /** The edited file. It keeps its owner and mode. But with a password, only the program's group replaces “all users”. */
