@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { allNodes, type HostSpec, ipAddressesOf, nodeSpecs } from '../cluster.ts'
+import { UNIT } from '../paths.ts'
 import type { Check } from './reporter.ts'
 
 /** A run keeps one ssh process for each of them. */
@@ -22,6 +23,8 @@ const keys: Check = ({ access = {} }, { keyError }) => {
       refuse(given[0], `has no effect: runs find that from the process of ${program}. Remove it`)
     else if (!program && !client.directory)
       refuse('nodes', 'needs `directory`, such as /etc/billing/etcd. Add it')
+    else if (client.unit === UNIT)
+      refuse('unit', 'is the unit of etcd, which a delivery must not restart. Write the unit of the client')
   }
 }
 

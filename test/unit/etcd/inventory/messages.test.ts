@@ -72,3 +72,12 @@ test('An excerpt has no control characters', () => {
   const error = usageError(() => loaded(withMembers('a\tb: \u202e10.0.0.1')))
   assert.match(error, /4 \| +a b: ·10\.0\.0\.1/)
 })
+
+test('A cluster can have 200 nodes', () => {
+  const withNodes = (length: number) =>
+    withLines(
+      `access: { a: { kubernetes: true, nodes: [${Array.from({ length }, (_, n) => `10.0.1.${n}`)}] } }`,
+    )
+  assert.deepEqual(messagesOf(withNodes(200)), [])
+  assert.match(messagesOf(withNodes(201)).join(), /access has 201 nodes. The limit is 200$/)
+})

@@ -274,6 +274,19 @@ export const ROWS: Row[] = [
     kubernetes: true,
   }).map(([key, value]) => row(`access.app.${key}`, value, ACCESS)),
   row('access.app.httpGateway', true, { also: { 'access.app.write': '/a/' }, ...ACCESS }),
+  ...Object.entries({
+    nodes: ['10.0.0.41'],
+    directory: '/etc/app',
+    owner: 'app',
+    unit: 'app.service',
+    check: 'true',
+    ...Object.fromEntries(Object.entries(SSH).map(([key, value]) => [`ssh.${key}`, value])),
+  }).map(([key, value]) =>
+    row(`access.app.${key}`, value, {
+      also: { 'access.app': { write: '/a/', nodes: ['10.0.0.41'], directory: '/etc/app' } },
+      ...ACCESS,
+    }),
+  ),
   row('authentication', true, {
     given: { authentication: false },
     also: { 'access.app.write': '/a/' },
