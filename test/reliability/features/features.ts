@@ -7,12 +7,21 @@ export type Site = { members: Record<string, number>; balancers: Record<string, 
 type Feature = { settings?: Settings; balancers?: Site['balancers'] }
 
 const NFTABLES = { 'firewall.tool': 'nftables' }
+export const BILLING = { directory: '/etc/billing/etcd', owner: 'billing', unit: 'billing', check: 'true' }
 /** A new inventory key that changes hosts gets a row here. */
 const SINGLE: Record<string, Feature> = {
   nftables: { settings: NFTABLES },
   ufw: { settings: { 'firewall.tool': 'ufw' } },
   'firewall.clients': { settings: { ...NFTABLES, 'firewall.clients': ['10.0.9.0/24'] } },
   authentication: { settings: { access: { billing: '/billing/', pg: { patroni: '/service/' } } } },
+  nodes: {
+    settings: {
+      access: {
+        billing: { write: '/billing/', nodes: ['10.0.0.41'], ...BILLING },
+        pg: { patroni: '/service/', nodes: ['10.0.0.42', '10.0.0.43'] },
+      },
+    },
+  },
   'virtual IP': { settings: { virtualAddress: '10.0.0.20' }, balancers: { lb1: 21, lb2: 22 } },
   restic: {
     settings: {

@@ -64,7 +64,7 @@ export const OPERATIONS: Record<string, (o: Operator) => Promise<unknown>> = {
     await o.run('14-maintenance')
   },
   restore: async o => {
-    o.world.backUp()
+    await o.world.backUp()
     await o.restore('--snapshot', 'latest')
   },
   survivor: async o => {

@@ -19,6 +19,9 @@ const check = async ({ world, site, once }: Operator, operation: string) => {
   if (site.settings['firewall.tool'])
     assert.deepEqual(world.unguarded(), [], 'a member started without a firewall')
   assert.ok(world.holders().length < 2, `${world.holders()} hold the virtual IP`)
+  if (operation !== 'restore' && !operation.startsWith('survivor'))
+    assert.deepEqual(world.patroni.state.outages, [], 'PostgreSQL has had an outage')
+  assert.ok(!world.patroni.isPaused(), 'Patroni is still paused')
   const changed = await once('all', '--dry-run')
   const changes = world.w.events.flatMap(event => (event.event === 'step-end' ? event.changes : []))
   assert.equal(changed, 0, [...new Set(changes.map(({ what, how }) => `${what}: ${how}`))].join('; '))
@@ -33,6 +36,7 @@ const setUp = async (o: Operator) => {
     o.certificates.client('pg', { days: 365, subject: '/O=pg' })
     Object.keys(members).forEach(o.issue)
   }
+  o.world.startClients(settingsOf(o.site))
   await o.once('all')
   if (settings['access']) await o.once('13-client-access')
 }

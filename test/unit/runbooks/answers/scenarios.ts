@@ -34,6 +34,7 @@ import { running } from '../19-remove-fixture.ts'
 import { clusterWith } from '../edits/fixture.ts'
 import type { Settings } from '../edits/rows.ts'
 import { lose, smaller } from '../promises/fixture.ts'
+import { NODE_SCENARIOS } from './nodes.ts'
 import { RARE_ANSWERS, RARE_CHECKS } from './rare-states.ts'
 import type { Scenario } from './replay.ts'
 import { CLIENTS, FAULTS, pick, REFUSED } from './samples.ts'
@@ -341,4 +342,5 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
       'backup.elsewhere': { repository: '/srv/restic', passwordFile: 'first.password' },
     },
   }),
+  ...NODE_SCENARIOS,
 }

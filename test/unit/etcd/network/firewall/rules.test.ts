@@ -55,6 +55,18 @@ test('firewall.clients limits the client port to these clients and the cluster',
   ])
 })
 
+test('the nodes of a client reach only the client port, on members and on load balancers', () => {
+  const access = { pg: { write: [], read: [], all: true, nodes: ['10.0.0.41', 'etcd2'] } }
+  const limited = guarded({ clients: [] }, { access })
+  assert.deepEqual(of(limited, 'etcd1'), [
+    'peers 2380 from 10.0.0.12 10.0.0.13',
+    'clients 2379 from 10.0.0.41 10.0.0.12 10.0.0.13 10.0.0.21 10.0.0.22',
+    'metrics 2381 from ',
+  ])
+  assert.match(of(limited, 'lb1')[0]!, /^HAProxy 2379 from 10\.0\.0\.41 /)
+  assert.equal(of(guarded({}, { access }), 'etcd1')[1], 'clients 2379 from anywhere')
+})
+
 test('a virtual IP allows VRRP between load balancers, and is a source itself', () => {
   assert.deepEqual(of(guarded(), 'lb1'), ['HAProxy 2379 from anywhere'])
   const virtual = guarded({ clients: [] }, VIRTUAL)

@@ -1,0 +1,39 @@
+import { rmSync } from 'node:fs'
+import type { Settings } from '../../../reliability/features/world.ts'
+import { addApiserver, writeFile } from '../../simulation/nodes.ts'
+import { PATRONI_FILE } from '../../simulation/patroni.ts'
+import { ACCESS, type Site, siteAt } from '../nodes/fixture.ts'
+import type { Scenario } from './replay.ts'
+
+// The scenarios in which the nodes of clients answer.
+
+const on = (command: string, cause: (s: Site) => unknown, edit?: Settings) => async (): Promise<Scenario> => {
+  const s = await siteAt()
+  await cause(s)
+  return { w: { ...s.w, savepoint: s.savepointOfHosts }, run: () => s.run(command, edit), folder: s.folder }
+}
+
+export const NODE_SCENARIOS = {
+  'a delivery to Patroni and to a plain client': on(ACCESS, s => {
+    s.on('app1').files.delete('/etc/billing/etcd/ca.crt')
+    s.dropEndpoint()
+    // The endpoint of a former member.
+    writeFile(
+      s.on('pg1'),
+      PATRONI_FILE,
+      s.textOn('pg1', PATRONI_FILE)!.replace(/hosts: .*/, 'hosts: 10.0.7.1'),
+    )
+  }),
+  'a delivery to kube-apiserver': on(
+    ACCESS,
+    ({ w }) => addApiserver(w.machines.get('10.0.0.45:22')!, ['10.0.0.11', '10.0.0.12', '10.0.0.13']),
+    { 'access.billing': '/billing/', 'access.k8s': { kubernetes: true, nodes: ['10.0.0.45'] } },
+  ),
+  '12-rotate-certificates without the keys of the CAs': on('12-rotate-certificates --ca', s =>
+    rmSync(s.local(''), { recursive: true }),
+  ),
+  'status with nodes': on('status', s => s.dropEndpoint()),
+  '09-restore with the nodes of Patroni': on('09-restore --snapshot latest --confirm-cluster demo', s =>
+    s.backUp(),
+  ),
+}

@@ -1,0 +1,117 @@
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { rejectNewFiles } from '../../simulation/nodes.ts'
+import { PATRONI_FILE } from '../../simulation/patroni.ts'
+import { ACCESS, ADDRESSES, assertUnharmed, IN_PAUSE, newSite, type Site, SWAP, siteAt } from './fixture.ts'
+
+// The steps that cut off a client with old files. The nodes replace the operator's --clients-updated.
+
+test('06-tls ends plain http only after every node uses https', async () => {
+  const s = newSite()
+  for (const command of ['01-install', '02-unit', '03-datadir', '04-cluster --plaintext', '05-pki'])
+    await s.run(command)
+  const servingHttp = () => s.flags().filter(flags => /http:/.test(flags['listen-client-urls']!)).length
+  s.turnOff('app2')
+  assert.match((await s.fails('06-tls')).text, /app2.*the members still serve plain http/s)
+  assert.equal(servingHttp(), 3)
+  assert.match(s.textOn('pg1', PATRONI_FILE)!, /protocol: https/)
+  s.w.off.clear()
+  await s.run('06-tls')
+  assert.equal(servingHttp(), 0)
+  assertUnharmed(s)
+})
+
+describe('11-members', () => {
+  /** These nodes are connected only to the member that leaves, until they restart. */
+  const connectToEtcd3 = ({ w }: Site, ...addresses: string[]) =>
+    w.forge(({ name }, query, honest) => {
+      const old = addresses.filter(
+        address => !w.log.includes(`${address}: systemctl restart billing.service`),
+      )
+      return name === 'etcd3' && query.startsWith('output connected')
+        ? old.map(address => `${address}:40000`).join('\n')
+        : honest
+    })
+
+  test('gives the nodes their new endpoints before it removes a member', async () => {
+    const s = await siteAt()
+    connectToEtcd3(s, ADDRESSES.app1, ADDRESSES.pg1)
+    await s.run('11-members', SWAP)
+    assert.deepEqual(s.actions(/member (promote|remove)/), [
+      ...['member promote', 'app1 restart billing', 'app2 restart billing'],
+      ...IN_PAUSE.toSpliced(-1, 0, 'member remove'),
+    ])
+    assertUnharmed(s)
+  })
+
+  test('keeps the last endpoint of a node that was rolled back', async () => {
+    const s = await siteAt()
+    connectToEtcd3(s, ADDRESSES.pg1)
+    rejectNewFiles(s.on('pg2'))
+    const { text } = await s.fails('11-members', SWAP)
+    assert.match(text, /pg1 may have no endpoint left/)
+    assert.equal(s.serving().listed, 4)
+    assertUnharmed(s)
+  })
+})
+
+test('12-rotate-certificates --finish needs no flag, and waits for a node that is down', async () => {
+  const s = await siteAt()
+  const trusted = () => s.textOn('app1', '/etc/billing/etcd/ca.crt')!.match(/BEGIN CERTIFICATE/g)!.length
+  await s.run('12-rotate-certificates --ca client')
+  assert.equal(trusted(), 2)
+  assert.match(JSON.stringify(s.w.next()), /"--finish"]/)
+  s.turnOff('app2')
+  assert.match((await s.fails('12-rotate-certificates --finish')).text, /may cut off billing\n.*app2/)
+  assert.equal(trusted(), 2)
+  s.w.off.clear()
+  await s.run('12-rotate-certificates --finish')
+  assert.equal(trusted(), 1)
+  assertUnharmed(s)
+})
+
+describe('13-client-access', () => {
+  const ONLY_PRIMARY = { 'access.pg': { patroni: '/service/', nodes: [ADDRESSES.pg1] } }
+
+  test('switches authentication on in a pause, without a flag', async () => {
+    const s = await siteAt('withoutAuth')
+    // Both Patronis and both vip-managers watch.
+    s.w.forge(({ name }, query, honest) =>
+      name === 'etcd1' && query.includes('watch_stream_total') ? '4' : honest,
+    )
+    // An old Patroni does not start with a password while authentication is off.
+    s.w.onRequest(() => assert.ok(s.users.etcd.on || !s.textOn('pg2', PATRONI_FILE)!.includes('password')))
+    await s.run(ACCESS)
+    const restarts = IN_PAUSE.slice(1, -1)
+    assert.deepEqual(s.actions(/auth enable/).slice(2), [
+      'txn',
+      ...restarts,
+      'auth enable',
+      ...restarts,
+      'txn',
+    ])
+    assertUnharmed(s)
+  })
+
+  test('leaves authentication off while a node of Patroni is down, also with --clients-updated', async () => {
+    const s = await siteAt('withoutAuth')
+    s.turnOff('pg2')
+    for (const command of [ACCESS, `${ACCESS} --clients-updated`])
+      assert.match((await s.fails(command)).text, /pg2/)
+    assert.ok(!s.users.etcd.on)
+  })
+
+  test('locks out no running Patroni that the inventory lacks', async () => {
+    let s = await siteAt('withoutAuth')
+    assert.match((await s.fails(ACCESS, ONLY_PRIMARY)).text, /also runs as pg2/)
+    assert.ok(!s.users.etcd.on)
+
+    s = await siteAt()
+    s.newPassword()
+    assert.match(
+      (await s.fails(ACCESS, ONLY_PRIMARY)).text,
+      /also runs as pg2.*the old passwords still work/s,
+    )
+    assert.deepEqual(s.actions(/user delete/), [])
+  })
+})

@@ -1,0 +1,131 @@
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { ACCESS, assertUnharmed, type Site, siteAt } from './fixture.ts'
+
+const OPERATORS_PAUSE = '{"ttl":20,"pause":true}'
+const configOf = ({ patroni }: Site) => patroni.state.keys.get('config')!.value
+
+/** A site whose next run restarts Patroni. `happens` runs before the primary's restart. */
+const outdated = async (happens = (_: Site): unknown => undefined) => {
+  const s = await siteAt()
+  s.dropEndpoint()
+  s.w.onRequest(({ address }, { changes }) => void (changes && address === '10.0.0.42' && happens(s)))
+  return s
+}
+
+describe("Patroni's pause", () => {
+  test('stays if the operator has started it', async () => {
+    const s = await outdated()
+    s.patroni.set('config', OPERATORS_PAUSE)
+    await s.run(ACCESS)
+    assert.deepEqual(s.actions(), ['pg2 restart patroni', 'pg1 restart patroni'])
+    assert.equal(configOf(s), OPERATORS_PAUSE)
+    assert.match((await s.findings()).join('\n'), /^warn patroni-paused: .*$/)
+  })
+
+  test('stays if the operator has changed the dynamic settings during the run', async () => {
+    const s = await outdated(({ patroni }) => patroni.set('config', OPERATORS_PAUSE))
+    assert.match((await s.fails(ACCESS)).text, /is still paused.*patronictl.* resume/s)
+    assert.deepEqual([configOf(s), s.patroni.hasMarker()], [OPERATORS_PAUSE, false])
+  })
+
+  test('is named by status after a kill, and the same command ends it', async () => {
+    const s = await outdated(({ w }) => w.killAfter(0))
+    await s.kill(Number.POSITIVE_INFINITY, ACCESS)
+    s.w.onRequest(() => {})
+    assert.match((await s.findings()).at(-1)!, /^fail patroni-paused-by-run: .*\/service\/main\//)
+    await s.run(ACCESS)
+    assert.deepEqual(s.actions(), ['pg1 restart patroni', 'txn'])
+    assertUnharmed(s)
+  })
+
+  test('stays while the leader does not renew its lease, because a second primary could start', async () => {
+    const s = await siteAt()
+    s.dropEndpoint()
+    s.w.onRequest(({ address }, { text }) => {
+      if (address === '10.0.0.42' && text.startsWith('forget_old')) s.on('pg1').patroni.hangs = true
+    })
+    assert.match((await s.fails(ACCESS)).text, /is still paused.*No leader of Patroni/s)
+    assert.ok(s.patroni.isPaused())
+    s.on('pg1').patroni.hangs = false
+    await s.run(ACCESS)
+    assertUnharmed(s)
+  })
+
+  test('must be confirmed by every node before the first restart', async () => {
+    const s = await outdated()
+    s.on('pg1').patroni.hangs = true
+    assert.match((await s.fails(ACCESS)).text, /has not confirmed its pause on pg1/)
+    assert.doesNotMatch(s.actions().join(), /restart/)
+  })
+
+  test('needs a leader. Without one, Patroni does not restart', async () => {
+    const s = await outdated()
+    for (const name of ['pg1', 'pg2'] as const) s.on(name).patroni.hangs = true
+    s.patroni.state.keys.delete('leader')
+    const { exit, text } = await s.fails(ACCESS)
+    assert.match(text, /has no leader, so it cannot be paused/)
+    assert.deepEqual([exit, s.actions()], [5, []])
+  })
+
+  test("covers the revocation of Patroni's certificate", async () => {
+    const s = await siteAt()
+    s.revoke('pg')
+    await s.run(ACCESS)
+    assert.deepEqual(s.actions(/(?<=^etcd1: )close_connections/), [
+      'txn',
+      'close_connections',
+      'pg2 restart vip-manager',
+      'pg1 restart vip-manager',
+      'txn',
+    ])
+    assertUnharmed(s)
+  })
+})
+
+describe('While members stop,', () => {
+  const STOP = /restart(?= etcd\.service)|(?<=systemctl )reboot|member remove/
+  const withVersion = async (version: string) => {
+    const s = await siteAt()
+    s.patroni.state.version = version
+    return s
+  }
+  const NEW_SETTING = { 'etcd.config.snapshot-count': 9 }
+
+  test('a rolling restart pauses an old Patroni once', async () => {
+    const s = await withVersion('4.0.7')
+    await s.run('04-cluster', NEW_SETTING)
+    assert.deepEqual(s.actions(STOP), ['txn', 'restart', 'restart', 'restart', 'txn'])
+    assertUnharmed(s)
+  })
+
+  test('a current Patroni keeps its failover', async () => {
+    const s = await withVersion('4.1.1')
+    await s.run('04-cluster', NEW_SETTING)
+    assert.deepEqual(s.actions(STOP), ['restart', 'restart', 'restart'])
+  })
+
+  test('an old Patroni without nodes is still left to its operator', async () => {
+    const s = await withVersion('4.0.7')
+    const { exit, text } = await s.fails('04-cluster', {
+      ...NEW_SETTING,
+      'access.pg': { patroni: '/service/' },
+    })
+    assert.match(text, /can demote PostgreSQL when a member stops/)
+    assert.deepEqual([exit, s.actions(STOP)], [5, []])
+  })
+
+  test('18-reboot resumes after each machine, where a replica may have to start', async () => {
+    const s = await withVersion('4.0.7')
+    await s.run('18-reboot --limit etcd2,etcd3')
+    assert.deepEqual(s.actions(STOP), ['txn', 'reboot', 'txn', 'txn', 'reboot', 'txn'])
+    assertUnharmed(s)
+  })
+
+  test('11-members pauses for a removal, also if no node restarts', async () => {
+    const s = await withVersion('4.0.7')
+    await s.run('11-members --replace etcd3')
+    assert.deepEqual(s.actions(STOP), ['txn', 'member remove', 'txn'])
+    assertUnharmed(s)
+  })
+})

@@ -1,0 +1,134 @@
+import { dirname } from 'node:path'
+import { sha256 } from '../../../lib/resources/files.ts'
+import { type Machine, put, type ShellFunctions } from './machine.ts'
+
+// The programs of clients on simulated machines. patroni.ts has what Patroni does in etcd.
+
+type Program = {
+  name: string
+  user: string
+  command: string[]
+  /** More lines of `describe_programs`. */
+  more?: string[]
+  /** The texts of all files at its last start. */
+  loaded?: Record<string, string | undefined>
+}
+
+export type ClientMachine = Machine & {
+  /** By unit. */
+  programs?: Record<string, Program>
+  /** The programs fail unless the certificates and settings are these. */
+  worksOnlyWith?: string
+  /** Addresses at which another etcd answers. */
+  otherEtcd?: string[]
+}
+
+export const UNITS = {
+  billing: 'billing.service',
+  apiserver: 'kube-apiserver.service',
+  patroni: 'patroni@17-main.service',
+  vipManager: 'vip-manager@17-main.service',
+}
+
+export const writeFile = (m: Machine, path: string, text: string, ...attributes: string[]) =>
+  put(m, path, attributes, { text, size: text.length, sha256: sha256(text) })
+
+export const isActive = (m: Machine, unit: string) => m.files.has(`active ${unit}`)
+
+const textsOn = ({ files }: Machine) =>
+  Object.fromEntries(
+    [...files].flatMap(([path, { text }]) =>
+      /^\/etc\/(billing|kubernetes|patroni)\/|\/etcd-runbooks\/nodes\//.test(path) ? [[path, text]] : [],
+    ),
+  )
+const sumOf = (m: Machine) => JSON.stringify(Object.entries(textsOn(m)).sort())
+
+export const startProgram = (m: ClientMachine, unit: string) => {
+  put(m, `active ${unit}`, [])
+  m.programs![unit]!.loaded = textsOn(m)
+}
+
+/** From now on, the programs of this machine fail with any new file. */
+export const rejectNewFiles = (m: ClientMachine) => {
+  m.worksOnlyWith = sumOf(m)
+}
+export const rejection = (m: ClientMachine) =>
+  m.worksOnlyWith && m.worksOnlyWith !== sumOf(m) ? 'the program fails' : undefined
+
+/** Installs and starts a unit. */
+export const addProgram = (m: ClientMachine, unit: string, program: Program) => {
+  const MainPID = String(100 + Object.keys(m.programs ?? {}).length)
+  m.programs = { ...m.programs, [unit]: program }
+  m.properties = { ...m.properties, [unit]: { LoadState: 'loaded', MainPID } }
+  put(m, `user ${program.user}`, [])
+  startProgram(m, unit)
+}
+
+export const addBilling = (m: Machine) =>
+  addProgram(m, UNITS.billing, { name: 'billing', user: 'billing', command: ['/usr/bin/billing'] })
+
+/** A kube-apiserver with kubeadm's paths. */
+export const addApiserver = (m: Machine, members: string[], ...flags: string[]) => {
+  const files = {
+    'etcd-cafile': 'etcd/ca.crt',
+    'etcd-certfile': 'apiserver-etcd-client.crt',
+    'etcd-keyfile': 'apiserver-etcd-client.key',
+    'client-ca-file': 'ca.crt',
+  }
+  for (const name of Object.values(files)) writeFile(m, `/etc/kubernetes/pki/${name}`, 'old')
+  const command = [
+    '/usr/local/bin/kube-apiserver',
+    `--etcd-servers=${members.map(address => `https://${address}:2379`)}`,
+    ...Object.entries(files).map(([flag, name]) => `--${flag}=/etc/kubernetes/pki/${name}`),
+    ...flags,
+  ]
+  addProgram(m, UNITS.apiserver, { name: 'kube-apiserver', user: 'root', command })
+}
+
+const running = (m: ClientMachine) =>
+  Object.entries(m.programs ?? {}).flatMap(([unit, program]) =>
+    isActive(m, unit) ? { ...program, unit, pid: m.properties![unit]!['MainPID'] } : [],
+  )
+
+/** The output of a script that reads a node. */
+export const nodeOutput = (m: ClientMachine, script: string): string | undefined => {
+  const [name, ...words] = script.replace(/ \|\| read_failed.*/, '').split(' ')
+  if (name === 'describe_programs')
+    return running(m)
+      .filter(program => program.name === words[0])
+      .flatMap(({ pid, user, unit, command, more = [] }) => [
+        ...[`process ${pid} ${user} ${user}`, `Id=${unit}`, `ExecStart={ argv[]=${command.join(' ')} }`],
+        ...[...more, 'KillMode=process', ...command.map(word => `argument ${word}`)],
+      ])
+      .join('\n')
+  if (name === 'named_files')
+    return running(m)
+      .filter(program => program.name.startsWith('kube'))
+      .flatMap(({ name, command }) =>
+        command.flatMap(word =>
+          /^--[\w-]+=\//.test(word) ? `${name} ${word.slice(2).replace('=', ' ')}` : [],
+        ),
+      )
+      .join('\n')
+  if (name === 'newer_than_process') {
+    const { loaded = {} } = running(m).find(({ pid }) => pid === words[0]) ?? {}
+    return words.filter((path, at) => at > 0 && m.files.get(path)?.text !== loaded[path]).join('\n')
+  }
+  if (name === 'addresses_if_open') return m.otherEtcd?.includes(words[0]!) ? `open\n${words[0]}` : ''
+  if (name === 'sees_directory') return ''
+  if (script.includes('readyz_status')) return rejection(m) ? '500' : '200'
+  if (script.startsWith('readlink -m -- ')) return m.files.get(words[2]!)?.target ?? words[2]
+  if (script.startsWith('id -gn -- '))
+    return words[2] === 'root' || m.files.has(`user ${words[2]}`) ? words[2] : undefined
+  if (script.startsWith('find -H ') && script.includes('*.yml'))
+    return [...m.files.keys()].filter(path => dirname(path) === words[1]).join('\n')
+}
+
+export const NODE_FUNCTIONS: ShellFunctions = {
+  ...Object.fromEntries(
+    Object.values(UNITS).map(unit => [`systemctl restart ${unit}`, (m: Machine) => startProgram(m, unit)]),
+  ),
+  can_read: () => {},
+  wait_stable: rejection,
+  retry: rejection,
+}
