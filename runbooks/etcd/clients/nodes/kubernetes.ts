@@ -50,18 +50,26 @@ const hasRightServers = (node: Host, servers: string[]): boolean => {
   )
 }
 
-/** The paths in the flags, if a delivery can replace these files. */
-const replaceablePaths = async (node: Host, folder: ClientFolder, { pid }: Program, flags: Flags) => {
-  const isReplaceable = async (path = '') =>
-    (await node.output(sh`sees_directory ${pid} ${dirname(path)}`)) !== undefined &&
-    (await node.file(path))?.type === 'file'
-  const paths = await Promise.all(FILE_FLAGS.map(flag => realPath(node, flags[flag])))
-  if (!paths.every(path => path !== undefined)) return
-  const seen = await Promise.all(
-    FILE_FLAGS.map(flag => node.output(sh`sees_directory ${pid} ${dirname(flags[flag]!)}`)),
-  )
-  if (seen.includes(undefined) || !(await Promise.all(paths.map(isReplaceable))).every(Boolean)) return
-  return (await otherUse(node, folder, paths)) ? undefined : paths
+/** The paths in the flags, or why a delivery cannot replace these files. */
+const filesInFlags = async (
+  node: Host,
+  folder: ClientFolder,
+  { pid }: Program,
+  flags: Flags,
+): Promise<{ paths?: string[]; obstacle?: string }> => {
+  const read = async (flag: string) => {
+    const path = await realPath(node, flags[flag])
+    if (!path || (await node.file(path))?.type !== 'file')
+      return { obstacle: `--${flag} does not name a file of the node by its full path` }
+    const seen = await Promise.all(
+      [flags[flag]!, path].map(one => node.output(sh`sees_directory ${pid} ${dirname(one)}`)),
+    )
+    return seen.includes(undefined) ? { obstacle: `it does not mount the directory of ${path}` } : { path }
+  }
+  const files = await Promise.all(FILE_FLAGS.map(read))
+  const paths = files.flatMap(({ path }) => path ?? [])
+  const obstacle = files.find(file => file.obstacle)?.obstacle ?? (await otherUse(node, folder, paths))
+  return obstacle ? { obstacle } : { paths }
 }
 
 /** The words for `is_ready`. Without anonymous requests, the certificate for the kubelets can read /readyz. */
@@ -75,17 +83,22 @@ const readyzOf = (flags: Flags): string[] => {
   ]
 }
 
-const flagsMustChange = (node: Host, folder: ClientFolder, names: string[]) =>
-  refused(`${NAME} on ${node.name} needs other flags`, {
-    kind: 'flags',
+/** `obstacle`: why the run cannot replace the files in its flags. */
+const wrongFlags = (node: Host, folder: ClientFolder, program: Program, obstacle?: string) => {
+  const hasWrongServers = !hasRightServers(node, serversOf(program))
+  const names = [...(hasWrongServers ? ['etcd-servers'] : []), ...(obstacle ? FILE_FLAGS : [])]
+  if (!names.length) return
+  return refused(`${NAME} on ${node.name} needs other flags`, {
+    because: obstacle ?? '--etcd-servers has neither the current members nor the load balancers',
     next: [
       'set these flags, on one node at a time, and restart it. Keep --etcd-prefix and all other flags:',
       linesOf(folderText(node.cluster, folder, 'kube-apiserver.flags'))
         .filter(line => names.some(name => line.startsWith(`--${name}=`)))
         .map(paste),
-      "The folder's README.md shows where they are. Then run the same command again.",
+      `The folder's README.md shows where they are.${obstacle ? ` A pod must mount ${dirname(tlsFiles(folder)[1].path)}.` : ''} Then run the same command again.`,
     ],
   })
+}
 
 const atUsualPaths = async (node: Host, folder: ClientFolder, owner: { user: string; group: string }) => {
   await requireNoOtherUse(node, folder)
@@ -130,8 +143,8 @@ export const kubernetesLayout: LayoutOf = async (node, folder, isResumed) => {
   const { pid, unit, user } = program
   const flags = readFlags(program.command)
   const readyz = readyzOf(flags)
-  const [paths, status] = await Promise.all([
-    replaceablePaths(node, folder, program, flags),
+  const [{ paths, obstacle }, status] = await Promise.all([
+    filesInFlags(node, folder, program, flags),
     node.output(sh`command -v curl >/dev/null && readyz_status ${readyz}`),
   ])
   if (status === undefined) throw unknownLayout(`curl is not installed, so /readyz of ${NAME} cannot be read`)
@@ -146,25 +159,25 @@ export const kubernetesLayout: LayoutOf = async (node, folder, isResumed) => {
         program,
       )
     : await atUsualPaths(node, folder, program)
-  const endpoints = serversOf(program)
-  const wrongFlags = [
-    ...(hasRightServers(node, endpoints) ? [] : ['etcd-servers']),
-    ...(paths ? [] : FILE_FLAGS),
-  ]
+  const leftToDo = wrongFlags(node, folder, program, obstacle)
+  const isDown = status !== '200'
+  // After a restore on new addresses, no file can make it ready. The operator restarts it with the new flags.
+  const isCutOff = isDown && leftToDo && !isResumed
+  const used = isCutOff ? undefined : paths
   const restart = unit
     ? sh`
       systemctl reset-failed ${unit} 2>/dev/null || :
-      systemctl restart ${unit}
+      systemctl restart ${unit} --no-block
       wait_ready ${unit}`
     : stopProcess
   return {
     files,
-    processes: paths ? [{ name: unit ?? NAME, pid, startupFiles: paths.slice(0, 1), restart }] : [],
+    processes: used ? [{ name: unit ?? NAME, pid, startupFiles: used.slice(0, 1), restart }] : [],
     test: sh`can_read ${user} ${files.map(({ path }) => path)}`,
     // With other flags, the process does not use the new files yet.
-    check: paths && sh`retry ${READY_TRIES} ${`${NAME} is not ready`} is_ready ${readyz}`,
-    endpoints,
-    isDown: status !== '200',
-    leftToDo: wrongFlags.length ? flagsMustChange(node, folder, wrongFlags) : undefined,
+    check: used && sh`retry ${READY_TRIES} ${`${NAME} is not ready`} is_ready ${readyz}`,
+    endpoints: serversOf(program),
+    isDown,
+    leftToDo,
   }
 }

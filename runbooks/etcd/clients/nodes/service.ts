@@ -28,7 +28,7 @@ export const unitProcess = async (node: Host, unit: string, startupFiles: string
     startupFiles,
     restart: sh`
       systemctl reset-failed ${unit} 2>/dev/null || :
-      systemctl restart ${unit}
+      systemctl restart ${unit} --no-block
       wait_stable ${unit}`,
   } satisfies Process
 }
