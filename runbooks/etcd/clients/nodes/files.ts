@@ -94,6 +94,7 @@ export const otherUse = async (
     hasForeignCa(node, folder, paths[0]!),
     ...paths.map(path => realPath(node, path)),
   ])
+  if (real.includes(undefined)) return `a link leads ${paths[real.indexOf(undefined)]} to an unusual path`
   if (new Set(real).size < paths.length) return `${paths.join(', ')} are not separate files`
   const own = real.find(path =>
     [etcdDirectory, balancerSsl.directory].some(one => isInDirectory(path ?? '', one)),

@@ -54,6 +54,7 @@ export const findPrograms = async (node: Host, name: string): Promise<Program[]>
 export const groupOf = async (node: Host, user: string): Promise<string> => {
   const group = await node.output(sh`id -gn -- ${user}`)
   if (group && LOGIN.test(group)) return group
+  if (group) throw unknownLayout(`the group of ${user} has no usual name`)
   throw refused(`${node.name} has no user ${user}`, {
     because: "that user owns the client's key",
     next: 'install the client there, or correct the inventory. Then run the same command again',
