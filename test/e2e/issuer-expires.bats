@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Runs the commands of “When an issuer expires” in docs/certificates.md. Each test gives the cluster its own chain of CAs.
+# Runs the commands of “When an issuer expires” in docs/own-certificates.md. Each test gives the cluster its own chain of CAs.
 # The cluster is examples/production.yaml, and its clients write through the virtual IP.
 
 # bats file_tags=thorough
@@ -41,7 +41,7 @@ has_expired() {
   [[ $output == *'has expired'*'When an issuer expires'* ]]
 }
 
-AFTER_EXPIRY=(docs/certificates.md 'Renew an issuer that has expired')
+AFTER_EXPIRY=(docs/own-certificates.md 'Renew an issuer that has expired')
 
 renew_own_files() {
   for kind in client peer; do
@@ -85,7 +85,7 @@ is_renewed() {
 @test 'an intermediate is renewed before it expires, and the clients keep working' {
   expires_soon etcd etcd root
   renewed_chain client >client.pem
-  guide docs/certificates.md 'Renew an issuer before it expires'
+  guide docs/own-certificates.md 'Renew an issuer before it expires'
   default_client_works
   is_renewed
 }
@@ -93,7 +93,7 @@ is_renewed() {
 @test 'the root above an intermediate is renewed before it expires, and the clients keep working' {
   expires_soon root etcd root
   renewed_chain client >client.pem
-  guide docs/certificates.md 'Renew an issuer before it expires'
+  guide docs/own-certificates.md 'Renew an issuer before it expires'
   default_client_works
   is_renewed
 }
@@ -103,7 +103,7 @@ is_renewed() {
   renewed_chain client >renewed-root.pem
   mv client.pem ca.pem
   edit 's/ client.pem/ ca.pem/'
-  guide docs/certificates.md 'Renew a root that is alone in its file'
+  guide docs/own-certificates.md 'Renew a root that is alone in its file'
   default_client_works
   is_renewed
   mv ca.pem client.pem

@@ -82,13 +82,13 @@ is_safe() {
   run -1 runbook status
   [[ $output == *'accepts every client as a peer'* && $output != *'has the name of the user'* ]]
 
-  guide docs/certificates.md 'Create a CA'
-  guide docs/certificates.md 'Give the peers their own CA' 1
-  edit "/^      from: pki/a\\      $(page_commands docs/certificates.md 'Give the peers their own CA' 2 | sed s,/demo/,/main/,g)"
+  guide docs/own-certificates.md 'Create a CA'
+  guide docs/own-certificates.md 'Give the peers their own CA' 1
+  edit "/^      from: pki/a\\      $(page_commands docs/own-certificates.md 'Give the peers their own CA' 2 | sed s,/demo/,/main/,g)"
   answered all
   is_safe
   edit 's/both-/new-/; /guardPeers:/d'
-  run -0 guide docs/certificates.md 'Give the peers their own CA' 3
+  run -0 guide docs/own-certificates.md 'Give the peers their own CA' 3
   [[ $output == *'A restore on new addresses also needs new certificates'* ]]
   is_safe
   run -0 runbook status

@@ -52,4 +52,5 @@ export const limitingIssuer = (pem: string, cas: string, now: Date) => {
 }
 
 /** The advice for an external CA that expires. A new certificate from the same issuer would not help. */
-export const RENEW_ISSUER = 'renew or replace the CA: see “When an issuer expires” in docs/certificates.md'
+export const RENEW_ISSUER =
+  'renew or replace the CA: see “When an issuer expires” in docs/own-certificates.md'

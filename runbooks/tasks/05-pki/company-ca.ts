@@ -12,7 +12,7 @@ import { pairFor } from '../../etcd/pki/provided.ts'
 import { currentCas } from '../../etcd/pki/serial-record.ts'
 import { wantedCas } from '../../etcd/pki/trusted-cas.ts'
 
-const next = 'see “A company CA” in docs/certificates.md'
+const next = 'see “A company CA” in docs/own-certificates.md'
 
 /** The root above the intermediate CA that the inventory has for the members. */
 function wantedRoot(cluster: ClusterSpec) {

@@ -107,7 +107,7 @@ const replaceCas = (state: ClusterState) => {
   const rotate = runbookCommand('12-rotate-certificates', '--ca', managed.length === 1 && managed)
   return [
     managed.length < CA_KINDS.length &&
-      'after this run, follow “Replace your own CA” in docs/certificates.md.',
+      'after this run, follow “Replace your own CA” in docs/own-certificates.md.',
     managed.length > 0 && [`after this run, replace the ${listed(managed)} CA:`, rotate],
   ]
 }

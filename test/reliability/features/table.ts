@@ -42,7 +42,7 @@ const setUp = async (o: Operator) => {
 }
 
 const applies = (operation: string, { settings }: Site) =>
-  // 12-rotate-certificates cannot replace the operator's own CA. docs/certificates.md has another way.
+  // 12-rotate-certificates cannot replace the operator's own CA. docs/own-certificates.md has another way.
   settings['pki.from'] ? operation !== 'rotate CA' : !operation.includes('spare certificate')
 
 const counts = { passed: 0, failed: 0 }

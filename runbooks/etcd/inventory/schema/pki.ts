@@ -37,7 +37,7 @@ export const pki = section({
   },
   from: {
     about:
-      'Local directory with certificates from another tool or CA. The runbooks then do not issue or renew certificates. It has ca.pem, <member>.pem, admin.pem and haproxy-check.pem, with keys in <name>-key.pem. See docs/certificates.md.',
+      'Local directory with certificates from another tool or CA. The runbooks then do not issue or renew certificates. It has ca.pem, <member>.pem, admin.pem and haproxy-check.pem, with keys in <name>-key.pem. See docs/own-certificates.md.',
     type: localPath,
     example: 'secrets/certificates',
   },
