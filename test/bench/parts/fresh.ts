@@ -77,7 +77,7 @@ const measured = async (bench: Bench, lab: TestLab, empty: () => Promise<void>):
     },
     others('Ansible, careful', slow, 'careful'),
     others('Ansible, as in a guide', slow, 'guide'),
-    ...(bench.quick ? [] : [others(MITOGEN, slow, 'careful', true)]),
+    others(MITOGEN, slow, 'careful', true),
   ]
   const samples = await interleaved(contestants, bench.quick ? ROUNDS.quick : ROUNDS.full, (name, sample) => {
     bench.tell(name, sample.ms)
@@ -91,7 +91,7 @@ const measured = async (bench: Bench, lab: TestLab, empty: () => Promise<void>):
     differs,
     ratios: {
       fresh_vs_ansible: faster / at('ours'),
-      ...(!bench.quick && { fresh_vs_mitogen: at(MITOGEN) / at('ours') }),
+      fresh_vs_mitogen: at(MITOGEN) / at('ours'),
       fresh_vs_careful: at('Ansible, careful') / at('ours'),
       fresh_vs_floor: at('ours') / at('floor'),
     },
