@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # A cluster with Patroni on two members is adopted, reaches the production setup, and is restored. The tests build on one another.
 # Debian 12's Patroni has Requires=etcd.service, the namespace /pg/, a password, and a certificate of the old CA.
+# Its directory belongs to postgres. The count of steps leaves out the repairs of this old setup.
 # The operator follows the pages, and lists Patroni's nodes. A client writes rows all the time.
 
 # bats file_tags=thorough
@@ -80,6 +81,9 @@ is_healthy() {
   [[ $(find_clients 12 3) == *'"patroni"'* ]]
 
   counted 'edit: delete the block pki' delete_pki_block
+  run -5 answered 12-rotate-certificates --ca --finish
+  [[ $output == *'other than root can change /etc/patroni'* && ! -e pki/main/client-ca.crt ]]
+  on_nodes chown root /etc/patroni
   run -10 answered 12-rotate-certificates --ca --finish --dry-run
   [[ $output == *'Create a new client CA'*'Deliver the files of pg'* && ! -e pki/main/client-ca.crt ]]
   guide docs/coming-from.md "$GUIDE" 2
