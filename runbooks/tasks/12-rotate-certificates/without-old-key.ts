@@ -1,10 +1,10 @@
-import { notice, warning } from '../../../lib/errors/problem.ts'
+import { notice, refused, warning } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
 import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
 import { checkNamespaces, folderChanges } from '../../etcd/clients/folder.ts'
-import { readNodes } from '../../etcd/clients/nodes/delivery.ts'
+import { type NodeState, readNodes } from '../../etcd/clients/nodes/delivery.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import type { CaKind } from '../../etcd/pki/ca.ts'
 import { addFirstCa, reminderToBackUpPki } from '../../etcd/pki/ca-lifecycle.ts'
@@ -16,6 +16,15 @@ import { clientsWithoutNodes } from '../05-pki/clients.ts'
 
 // pki/ has no key of a CA that the members trust: the cluster was adopted or moved, or the key is lost.
 // The old CA never signs the new CA, because other services may trust it.
+
+/** The run could not verify this node later, after the members have restarted. */
+const notFound = ({ delivery, folder }: NodeState) =>
+  delivery?.leftToDo &&
+  delivery.isDown &&
+  !delivery.processes.length &&
+  refused(delivery.leftToDo.message, {
+    next: `start it, or remove that node from access.${folder.user}.nodes. Then run the same command again`,
+  })
 
 /** Reads the nodes with the folders that they would get. A missing user is left to 13-client-access, which needs the new CA. */
 async function checkNodes(run: Run, oldCas: string) {
@@ -33,7 +42,7 @@ async function checkNodes(run: Run, oldCas: string) {
   if (!options.dryRun) cluster.plannedFolders = undefined
   await run.check(
     'Check that the nodes can get their files',
-    nodes.map(({ problem }) => problem?.kind !== 'no-user' && problem),
+    nodes.map(node => (node.problem ? node.problem.kind !== 'no-user' && node.problem : notFound(node))),
   )
 }
 
