@@ -1,5 +1,5 @@
 import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
-import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { type Cluster, except, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
 import { backUpPki } from '../../etcd/backup/restic/pki.ts'
@@ -96,13 +96,20 @@ async function notHandedOut(cluster: Cluster): Promise<Problem | false> {
   )
 }
 
+/** The members that can get their next certificates. A change of members does not wait for the clients. */
+export async function membersForNewCa(run: Run, clientsUpdated: boolean): Promise<Host[]> {
+  const waiting = await hostsWhere(run.members, cutsOffClients)
+  if (run.name === '11-members' && waitsForClients(run.cluster)) return except(run.members, waiting)
+  if (waiting.length) await prepareClients(run, clientsUpdated)
+  return run.members
+}
+
 /**
  * Gives the nodes both CAs. The guides for your own CA prepare the other clients in an earlier step.
  * After 12-rotate-certificates has created the CA, every run waits for `clientsUpdated` instead.
  */
-export async function prepareClientsForNewCa(run: Run, clientsUpdated: boolean) {
-  const { cluster, members, options, checkRealRun } = run
-  if (!(await hostsWhere(members, cutsOffClients)).length) return
+async function prepareClients(run: Run, clientsUpdated: boolean) {
+  const { cluster, options, checkRealRun } = run
   const waits = waitsForClients(cluster)
   const folders = clientFolders(cluster).filter(folder => waits || hasNodes(folder))
   if (!waits && !folders.length) return

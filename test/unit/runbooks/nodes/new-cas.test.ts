@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { killed, moments } from '../../simulation/kill.ts'
+import { moments } from '../../simulation/kill.ts'
 import { assertUnharmed, type Site, SWAP, siteAt } from './fixture.ts'
 
 const REPLACE = '12-rotate-certificates --ca --finish'
@@ -45,7 +45,7 @@ test('that run resumes after a kill', async () => {
   await whole.run(REPLACE)
   for (const at of moments(whole.w.counts.commands - before, 23)) {
     const site = loseCas(await siteAt())
-    assert.ok(await killed(site.w, at, () => site.run(REPLACE)))
+    await site.kill(at, REPLACE)
     await site.run(REPLACE)
     await assertDone(site, `after ${at} commands`)
   }
@@ -61,7 +61,7 @@ test('a node that is down stops that run before any change', async () => {
 test('so does a node on which no Patroni runs', async () => {
   const site = loseCas(await siteAt())
   const pg = { patroni: '/service/', nodes: ['10.0.0.42', '10.0.0.43', '10.0.0.41'] }
-  site.on('app1').users.add('postgres')
+  site.on('app1').files.set('user postgres', site.on('pg1').files.get('user postgres')!)
   const { text } = await site.fails(REPLACE, { 'access.pg': pg })
   assert.match(text, /Patroni does not run on app1.*remove that node/s)
   assert.deepEqual([site.w.log, existsSync(site.local('client-ca.crt'))], [[], false])
@@ -70,12 +70,12 @@ test('so does a node on which no Patroni runs', async () => {
 test('while a node lacks the new CA, no run installs a new server certificate, but a member can be replaced', async () => {
   const site = loseCas(await siteAt())
   const before = serverCertificates(site)
-  assert.ok(await killed(site.w, 0, () => site.run(REPLACE)))
+  await site.kill(0, REPLACE)
   site.turnOff('app2')
   for (const command of [REPLACE, '12-rotate-certificates --finish --clients-updated', 'all'])
     assert.match((await site.fails(command)).text, /app2/)
   site.switchOff('10.0.0.13')
-  assert.match((await site.fails('11-members', SWAP)).text, /app2/)
+  await site.fails('11-members', SWAP)
   assert.match(site.w.log.join('\n'), /member promote/)
   assert.deepEqual(serverCertificates(site), before)
 })
