@@ -13,7 +13,7 @@ import { listedNamespaces } from '../../etcd/clients/search.ts'
 import { deliverFolders, updateFolders } from '../../etcd/clients/update-folders.ts'
 import { type ClusterSpec, hostsOf } from '../../etcd/inventory/cluster.ts'
 import { type CaKind, caPaths } from '../../etcd/pki/ca.ts'
-import { isRotating, managedCas, oldCas } from '../../etcd/pki/ca-lifecycle.ts'
+import { isFinishing, isRotating, managedCas, oldCas } from '../../etcd/pki/ca-lifecycle.ts'
 import { day } from '../../etcd/pki/certificate.ts'
 import { localRecord, validClientCertificates } from '../../etcd/pki/local-record.ts'
 
@@ -77,7 +77,8 @@ export async function updateNodes(run: Run) {
 
 /** Members cannot detect which CA a client has loaded, so the operator must confirm the restarts. */
 export async function clientsNotUpdated(cluster: Cluster, requested: CaKind[]) {
-  if (!requested.includes('client') && !isRotating(cluster, 'client')) return
+  const startsRotation = requested.includes('client') && !isFinishing(cluster, 'client')
+  if (!startsRotation && !isRotating(cluster, 'client')) return
   const old = oldCas(cluster, 'client')
   const clients = await (old.length
     ? notUpdated(cluster, old)

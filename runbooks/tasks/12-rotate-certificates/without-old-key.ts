@@ -2,6 +2,7 @@ import { notice, refused, warning } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
+import { clientsWithoutNodes, pkiProblems } from '../../05-pki.ts'
 import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
 import { checkNamespaces, folderChanges } from '../../etcd/clients/folder.ts'
 import { type NodeState, readNodes } from '../../etcd/clients/nodes/delivery.ts'
@@ -11,8 +12,6 @@ import { addFirstCa, reminderToBackUpPki } from '../../etcd/pki/ca-lifecycle.ts'
 import { keptNames } from '../../etcd/pki/host-names.ts'
 import { lostNames } from '../../etcd/pki/losses.ts'
 import { harmOfStop } from '../../etcd/service/stop-harm.ts'
-import { checkTrust } from '../05-pki/checks.ts'
-import { clientsWithoutNodes } from '../05-pki/clients.ts'
 
 // pki/ has no key of a CA that the members trust: the cluster was adopted or moved, or the key is lost.
 // The old CA never signs the new CA, because other services may trust it.
@@ -67,7 +66,7 @@ async function showEffects({ cluster, members, losses, report }: Run) {
 export async function createFirstCas(run: Run, old: Map<CaKind, string>) {
   const { cluster, options } = run
   const ofClients = old.get('client')
-  await checkTrust(run)
+  await run.check('Check that the hosts would accept new certificates', pkiProblems(run))
   if (ofClients) {
     await checkNodes(run, ofClients)
     await showEffects(run)
