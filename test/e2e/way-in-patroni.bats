@@ -122,7 +122,7 @@ is_healthy() {
   run -0 answered 09-restore --snapshot latest --set-up
   restored=$output
   keeps_rows
-  for name in $(sed -n '/^Next:/,$p' <<<"$restored" | runbooks_in); do answered "$name"; done
+  while read -ra words -u 4; do answered "${words[@]}"; done 4< <(sed -n '/^Next:/,$p' <<<"$restored" | runbooks_in)
   is_healthy
   keeps_rows
   echo "# $(on etcd1 patroni-node acknowledged_rows) acknowledged rows, none lost" >&3
