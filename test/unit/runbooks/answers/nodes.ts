@@ -30,7 +30,7 @@ export const NODE_SCENARIOS = {
     { 'access.billing': '/billing/', 'access.k8s': { kubernetes: true, nodes: ['10.0.0.45'] } },
   ),
   '12-rotate-certificates without the keys of the CAs': on('12-rotate-certificates --ca', s =>
-    rmSync(s.local(''), { recursive: true }),
+    ['client-ca.key', 'client-ca.crt', 'peer-ca.key', 'peer-ca.crt'].map(name => rmSync(s.local(name))),
   ),
   'status with nodes': on('status', s => s.dropEndpoint()),
   '09-restore with the nodes of Patroni': on('09-restore --snapshot latest --confirm-cluster demo', s =>

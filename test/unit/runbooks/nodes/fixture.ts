@@ -102,6 +102,7 @@ export const siteAt = async (stage: 'withoutAuth' | 'inProduction' = 'inProducti
   shared ??= stages()
   const { site, [stage]: reset } = await shared
   reset()
+  site.w.killAfter(Number.POSITIVE_INFINITY)
   site.w.onRequest(() => {})
   site.w.forge((_, __, honest) => honest)
   return site
