@@ -50,7 +50,7 @@ patroni_pids() { on_nodes systemctl show -p MainPID --value patroni@17-main; }
 
 @test 'the migration to TLS and a firewall reaches each node, and keeps the comments' {
   echo '    firewall: { tool: nftables, clients: [] }' >>"$INVENTORY"
-  undisturbed run -5 runbook all --yes --confirm-cluster "$LAB"
+  undisturbed runbook all --yes --confirm-cluster "$LAB"
   has_folder
   on_nodes grep -q "# the shop's etcd" "$SETTINGS.yml"
   run -1 on lb1 diff "$SETTINGS.yml.before" "$SETTINGS.yml"
