@@ -6,7 +6,7 @@ import { type ClusterState, inspect, membersOf } from '../cluster/state.ts'
 import { type EtcdctlCause, etcdctlFaults } from '../health/etcdctl-faults.ts'
 import { GUARD_NAMES, GUARDS, type Guarded, type GuardName } from './guards.ts'
 
-/** A state of the cluster. `text` follows the name of a runbook in docs/guards.md. */
+/** A state of the cluster. `text` describes it, and names it in the tests. */
 export type Condition = {
   text: string
   holds: (state: ClusterState, run: Run<string>) => boolean | Promise<boolean>
@@ -19,7 +19,7 @@ export type Exception<Own extends string = string> = {
   options?: (Own | `${Own} ${string}`)[]
   /** Only in this state. */
   when?: Condition
-  /** A sentence for docs/guards.md. */
+  /** Why the exception is safe. It allows only what this sentence says. */
   reason: string
 }
 

@@ -153,7 +153,7 @@ describe('Every runbook has every guard', () => {
     }
   }
 
-  test('docs/guards.md lists the guards and their exceptions', async () => {
-    assert.equal(readFileSync(GUARDS_PAGE, 'utf8'), await guardsPage(), 'run: npm run docs')
+  test('docs/guards.md lists the guards', () => {
+    assert.equal(readFileSync(GUARDS_PAGE, 'utf8'), guardsPage(), 'run: npm run docs')
   })
 })
