@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { rejectNewFiles } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
@@ -68,6 +69,19 @@ test('12-rotate-certificates --finish needs no flag, and waits for a node that i
   await s.run('12-rotate-certificates --finish')
   assert.equal(trusted(), 1)
   assertUnharmed(s)
+})
+
+test('--clients-updated stands in for a node that is down, but not for a node that has failed', async () => {
+  const s = await siteAt()
+  const finish = '12-rotate-certificates --finish --clients-updated'
+  const trusted = () => readFileSync(s.local('client-ca.crt'), 'utf8').match(/BEGIN CERTIFICATE/g)!.length
+  rejectNewFiles(s.on('app2'))
+  await s.fails('12-rotate-certificates --ca client')
+  assert.match((await s.fails(finish)).text, /app2.*the old client CA is still trusted/s)
+  assert.equal(trusted(), 2)
+  s.turnOff('app2')
+  assert.match((await s.fails(finish)).text, /app2/)
+  assert.equal(trusted(), 1)
 })
 
 describe('13-client-access', () => {

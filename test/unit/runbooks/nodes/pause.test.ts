@@ -29,6 +29,15 @@ describe("Patroni's pause", () => {
     assert.deepEqual([configOf(s), s.patroni.hasMarker()], [OPERATORS_PAUSE, false])
   })
 
+  test('ends although the search for its marker fails', async () => {
+    const s = await outdated()
+    s.w.forge((_, query, honest) =>
+      query.includes('--keys-only') && query.includes('paused-by') ? '' : honest,
+    )
+    await s.run(ACCESS)
+    assertUnharmed(s)
+  })
+
   test('is named by status after a kill, and the same command ends it', async () => {
     const s = await outdated(({ w }) => w.killAfter(0))
     await s.kill(Number.POSITIVE_INFINITY, ACCESS)
