@@ -27,7 +27,7 @@ describe('11-members', () => {
   const connectToEtcd3 = ({ w }: Site, ...addresses: string[]) =>
     w.forge(({ name }, query, honest) => {
       const old = addresses.filter(
-        address => !w.log.includes(`${address}: systemctl restart billing.service`),
+        address => !w.log.includes(`${address}: systemctl restart billing.service --no-block`),
       )
       return name === 'etcd3' && query.startsWith('output connected')
         ? old.map(address => `${address}:40000`).join('\n')
