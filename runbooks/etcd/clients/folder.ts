@@ -2,6 +2,7 @@ import { chmodSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs
 import { basename, dirname, join, relative } from 'node:path'
 import { failed, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { backupPath, isPrivate, sync, textOf, writeOnce } from '../../../lib/resources/local-files.ts'
+import { keepSessionsAlive } from '../../../lib/ssh/heartbeat.ts'
 import type { Loss } from '../../../lib/steps/losses.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -166,6 +167,7 @@ const folderChange = (
   folder: ClientFolder,
   revoked: string[],
 ): FolderChange | undefined => {
+  keepSessionsAlive()
   const given = providedClientPair(cluster, folder)
   const specOf = usesGateway(folder.access) ? gatewayClientSpec : clientSpec
   const source = given

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed } from '../../../lib/errors/problem.ts'
 import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
+import { keepSessionsAlive } from '../../../lib/ssh/heartbeat.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
@@ -116,6 +117,7 @@ export const clientCertificates = ({ pki }: Pick<ClusterSpec, 'pki'>, only: type
     .filter(path => /^revoked\/.*(?<!\.key)$|\/[^/]*\.(crt|cer|pem)$/.test(path))
     .sort()
     .flatMap(path => {
+      keepSessionsAlive()
       const facts = certificateIn(attempt(() => readFileSync(join(pki.directory, path), 'latin1')) ?? '')
       return facts && !facts.isCa ? [{ path, isRevoked: path.startsWith(`${REVOKED}/`), ...facts }] : []
     })

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Problem } from '../../../../lib/errors/problem.ts'
+import { keepSessionsAlive } from '../../../../lib/ssh/heartbeat.ts'
 import { type ConnectOptions, connect } from '../../../../lib/ssh/session.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -39,6 +40,22 @@ test('a session runs scripts with uploads, counts round trips, and cleans up', a
   await session.close()
   const folder = first.stderr.trim()
   assert.ok(!readdirSync(run).includes(folder.split('/').at(-1) ?? ''), folder)
+})
+
+test('a host gets heartbeats from a loop that blocks the event loop', asRoot, async t => {
+  const { run } = localSsh(t)
+  const session = await connect('etcd1', target)
+  t.after(session.close)
+  const { stdout } = await session.run({ text: 'basename "$SESSION"', deadline: 5 })
+  const frames = () => Number(readFileSync(join(run, stdout.trim(), 'waiting'), 'utf8'))
+  let now = performance.now()
+  t.mock.method(performance, 'now', () => (now += 6000))
+  const [wanted, end] = [frames() + 10, Date.now() + 30_000]
+  while (frames() < wanted) {
+    assert.ok(Date.now() < end, 'no heartbeat has arrived')
+    keepSessionsAlive()
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
+  }
 })
 
 test('binary input and output arrive whole, while other frames wait', asRoot, async t => {
