@@ -41,5 +41,5 @@ test("A node gets the second line of --sudo-password-fd, and never the members' 
     return readFileSync(`${cwd}/passwords`, 'utf8').split('\n').filter(Boolean).sort()
   }
   assert.deepEqual(sent('of-members\nof-nodes\n'), ['10.0.0.11 of-members', '10.0.0.41 of-nodes'])
-  assert.deepEqual(sent('of-members\n'), ['10.0.0.11 of-members', '10.0.0.41 '])
+  assert.deepEqual(sent('of-members\n'), ['10.0.0.11 of-members'])
 })
