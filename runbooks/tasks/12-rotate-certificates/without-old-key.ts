@@ -5,6 +5,7 @@ import { listed, listedFew } from '../../../lib/util/text.ts'
 import { clientsWithoutNodes, pkiProblems } from '../../05-pki.ts'
 import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
 import { checkNamespaces, folderChanges } from '../../etcd/clients/folder.ts'
+import { ofAllNodes } from '../../etcd/clients/nodes/deliver.ts'
 import { type NodeState, readNodes } from '../../etcd/clients/nodes/delivery.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import type { CaKind } from '../../etcd/pki/ca.ts'
@@ -39,9 +40,10 @@ async function checkNodes(run: Run, oldCas: string) {
   )
   const nodes = await readNodes(cluster, folders)
   if (!options.dryRun) cluster.plannedFolders = undefined
+  const problems = nodes.flatMap(node => node.problem ?? (notFound(node) || []))
   await run.check(
     'Check that the nodes can get their files',
-    nodes.map(node => (node.problem ? node.problem.kind !== 'no-user' && node.problem : notFound(node))),
+    ofAllNodes(problems.filter(({ kind }) => kind !== 'no-user')),
   )
 }
 

@@ -151,20 +151,23 @@ async function deliverFolder(run: Run, folder: ClientFolder): Promise<Result> {
 /** The last result of each client in this run. */
 const results = new WeakMap<Cluster, Map<string, Result>>()
 
-/** One problem that names all that the deliveries of this run have left undone. */
+/** One problem with the messages and the advice of all nodes. */
+export const ofAllNodes = (problems: Problem[], state?: string): Problem | undefined =>
+  problems[0] &&
+  new Problem(problems[0].exit, [...new Set(problems.map(({ message }) => message))].join('\n'), {
+    ...problems[0].details,
+    state,
+    next: distinct(problems.slice(0, 10).map(({ details }) => details.next)),
+  })
+
+/** All that the deliveries of this run have left undone. */
 export const undelivered = (cluster: Cluster): Problem | undefined => {
   const all = [...(results.get(cluster)?.values() ?? [])]
   const problems = all
     .toSorted((a, b) => Number(!a.hasFailed) - Number(!b.hasFailed))
     .flatMap(one => one.problems)
-  const [first] = problems
-  if (!first) return
-  const state = all.some(one => one.hasFailed) ? first.details.state : undefined
-  return new Problem(first.exit, [...new Set(problems.map(({ message }) => message))].join('\n'), {
-    ...first.details,
-    state: state || 'the work on etcd and on the other nodes is done',
-    next: distinct(problems.slice(0, 10).map(({ details }) => details.next)),
-  })
+  const state = all.some(one => one.hasFailed) ? problems[0]?.details.state : undefined
+  return ofAllNodes(problems, state || 'the work on etcd and on the other nodes is done')
 }
 
 const failIfUndelivered = ({ cluster }: Run) => stopIf(undelivered(cluster))

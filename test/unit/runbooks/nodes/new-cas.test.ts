@@ -51,10 +51,11 @@ test('that run resumes after a kill', async () => {
   }
 })
 
-test('a node that is down stops that run before any change', async () => {
+test('nodes that are down stop that run before any change, and it names them all', async () => {
   const site = loseCas(await siteAt())
   site.turnOff('app2')
-  assert.match((await site.fails(REPLACE)).text, /app2/)
+  site.turnOff('pg2')
+  assert.match((await site.fails(REPLACE)).text, /app2.*pg2/s)
   assert.deepEqual([site.w.log, existsSync(site.local('client-ca.crt'))], [[], false])
 })
 
