@@ -60,7 +60,7 @@ const filesInFlags = async (
   const read = async (flag: string) => {
     const path = await realPath(node, flags[flag])
     if (!path || (await node.file(path))?.type !== 'file')
-      return { obstacle: `--${flag} does not name a file of the node by its full path` }
+      return { obstacle: `its --${flag} does not name a file of the node by its full path` }
     const seen = await Promise.all(
       [flags[flag]!, path].map(one => node.output(sh`sees_directory ${pid} ${dirname(one)}`)),
     )
@@ -89,7 +89,7 @@ const wrongFlags = (node: Host, folder: ClientFolder, program: Program, obstacle
   const names = [...(hasWrongServers ? ['etcd-servers'] : []), ...(obstacle ? FILE_FLAGS : [])]
   if (!names.length) return
   return refused(`${NAME} on ${node.name} needs other flags`, {
-    because: obstacle ?? '--etcd-servers has neither the current members nor the load balancers',
+    because: obstacle ?? 'its --etcd-servers has neither the current members nor the load balancers',
     next: [
       'set these flags, on one node at a time, and restart it. Keep --etcd-prefix and all other flags:',
       linesOf(folderText(node.cluster, folder, 'kube-apiserver.flags'))
