@@ -1,9 +1,12 @@
+import type { X509Certificate } from 'node:crypto'
+import { join } from 'node:path'
 import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
-import { type Cluster, except, type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { textOf } from '../../../lib/resources/local-files.ts'
+import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
 import { backUpPki } from '../../etcd/backup/restic/pki.ts'
-import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
+import { type ClientFolder, clientFolders, hasNodes } from '../../etcd/clients/access.ts'
 import { connectedClients } from '../../etcd/clients/endpoints.ts'
 import { checkNamespaces } from '../../etcd/clients/folder.ts'
 import { readNodes } from '../../etcd/clients/nodes/delivery.ts'
@@ -22,28 +25,34 @@ import { wantedCas } from '../../etcd/pki/trusted-cas.ts'
 
 // Unless the old CA has cross-signed the new CA, a client needs the new CA before the first new server certificate.
 
-const state = 'the members still have their old certificates, so every client keeps working'
+const state = 'the members still have their old server certificates, so every client keeps working'
 
 /** Whether a client that trusts only the CA of this member's certificate would refuse the next certificate. */
 async function cutsOffClients(member: Host): Promise<boolean> {
   const { cluster } = member
   const cas = readableCertificates(wantedCas(cluster, 'client'))
   if (cas.length < 2) return false
-  const [{ status, tlsPhase = 'plain' }, pem = ''] = await Promise.all([
+  const [{ tlsPhase = 'plain' }, pem = ''] = await Promise.all([
     inspectMember(member),
     member.text(pair('server').certificate),
   ])
   const installed = readableCertificates(pem)
-  if (!status || tlsPhase === 'plain' || !installed[0] || new Date(installed[0].validTo) < new Date())
-    return false
+  if (tlsPhase === 'plain' || !installed[0] || new Date(installed[0].validTo) < new Date()) return false
   const ofSigningCa = () => {
     const { certificate, chain } = loadCa(caPaths(cluster, 'client'), new Date())
     return readableCertificates(certificate + chain)
   }
   const next = pairFor(cluster, 'server', member)?.file.certificates ?? ofSigningCa()
   const current = cas.filter(ca => installed.some(one => issuerAmong(one, [ca])))
-  return current.length > 0 && !next.some(one => issuerAmong(one, current))
+  // An intermediate CA does not sign itself.
+  const isTrusted = (one: X509Certificate) =>
+    issuerAmong(one, current) || current.some(ca => ca.fingerprint256 === one.fingerprint256)
+  return current.length > 0 && !next.some(isTrusted)
 }
+
+/** Until 12-rotate-certificates has confirmed the clients, no run replaces this certificate. All other work goes on. */
+export const keepsServerCertificate = async (member: Host): Promise<boolean> =>
+  waitsForClients(member.cluster) && cutsOffClients(member)
 
 /** The listed clients without nodes, and the connected addresses that are not nodes. */
 export async function clientsWithoutNodes(cluster: Cluster): Promise<string[]> {
@@ -96,38 +105,59 @@ async function notHandedOut(cluster: Cluster): Promise<Problem | false> {
   )
 }
 
-/** The members that can get their next certificates. A change of members does not wait for the clients. */
-export async function membersForNewCa(run: Run, clientsUpdated: boolean): Promise<Host[]> {
-  const waiting = await hostsWhere(run.members, cutsOffClients)
-  if (run.name === '11-members' && waitsForClients(run.cluster)) return except(run.members, waiting)
-  if (waiting.length) await prepareClients(run, clientsUpdated)
-  return run.members
-}
+/** Whether the operator has asked for certificates. A repair or a change of members never waits for a client. */
+const isAboutCertificates = ({ name }: Run) => name === '05-pki' || name === 'all'
 
-/**
- * Gives the nodes both CAs. The guides for your own CA prepare the other clients in an earlier step.
- * After 12-rotate-certificates has created the CA, every run waits for `clientsUpdated` instead.
- */
-async function prepareClients(run: Run, clientsUpdated: boolean) {
-  const { cluster, options, checkRealRun } = run
-  const waits = waitsForClients(cluster)
-  const folders = clientFolders(cluster).filter(folder => waits || hasNodes(folder))
-  if (!waits && !folders.length) return
-
+async function writeFolders(run: Run, folders: ClientFolder[]) {
   await checkNamespaces(run, folders)
   if (folders.length && !(await updateFolders(run, folders)))
     throw refused(`The new CA is not in the folders of ${listed(folders.map(({ user }) => user))} yet`, {
       state,
       next: 'see the warning above. If you have changed more than the CA in the inventory, undo that for now. Then run the same command again',
     })
-  if (waits) {
-    // The clients can take days, and the members already trust the new CAs.
-    await backUpPki(run)
-    await checkRealRun('Check that etcd has the users of the folders', loginsNotSet(cluster))
-  }
+}
+
+async function deliverNewCa(run: Run) {
   await deliverFolders(run)
   await requireCurrentNodes(run, 'Check that the nodes of the clients trust the new CA', state)
-  if (!waits) return
-  await checkRealRun('Check that no other client needs the new CA', !clientsUpdated && notHandedOut(cluster))
+}
+
+/** For your own new CA. Its guide prepares the clients without nodes in an earlier step. */
+export async function giveNodesNewCa(run: Run) {
+  const folders = clientFolders(run.cluster).filter(hasNodes)
+  if (!folders.length || waitsForClients(run.cluster)) return
+  if (!isAboutCertificates(run) && run.name !== '12-rotate-certificates') return
+  if (!(await hostsWhere(serving(await inspect(run.cluster)), cutsOffClients)).length) return
+  await writeFolders(run, folders)
+  await deliverNewCa(run)
+}
+
+/** @throws Problem exit 5 while a member `keepsServerCertificate` */
+export async function requireConfirmedClients(run: Run) {
+  if (!isAboutCertificates(run) || !(await hostsWhere(run.members, keepsServerCertificate)).length) return
+  throw refused('The clients may not have the new CA yet', {
+    state,
+    next: ['finish the replacement of the CA:', runbookCommand('12-rotate-certificates', '--finish')],
+  })
+}
+
+/** For 12-rotate-certificates: gives the clients both CAs. `clientsUpdated` speaks for those without nodes. */
+export async function prepareClientsForNewCa(run: Run, clientsUpdated: boolean) {
+  const { cluster, options, checkRealRun } = run
+  const folders = clientFolders(cluster)
+  const { certificate } = loadCa(caPaths(cluster, 'client'), new Date())
+  // No client can have a folder that this run has yet to write.
+  const isWritten = folders.every(
+    one => hasNodes(one) || textOf(join(one.path, 'ca.crt'))?.includes(certificate),
+  )
+  await writeFolders(run, folders)
+  // The clients can take days, and the members already trust the new CAs.
+  await backUpPki(run)
+  await checkRealRun('Check that etcd has the users of the folders', loginsNotSet(cluster))
+  await deliverNewCa(run)
+  await checkRealRun(
+    'Check that no other client needs the new CA',
+    !(clientsUpdated && isWritten) && notHandedOut(cluster),
+  )
   if (!options.dryRun) confirmClients(cluster)
 }

@@ -2,8 +2,10 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { certificateFolder } from '../../etcd/pki/openssl.ts'
 import { moments } from '../../simulation/kill.ts'
-import { assertUnharmed, type Site, SWAP, siteAt } from './fixture.ts'
+import { needs } from '../../simulation/needs.ts'
+import { ACCESS, assertUnharmed, newSite, SETTINGS, type Site, SWAP, siteAt } from './fixture.ts'
 
 const REPLACE = '12-rotate-certificates --ca --finish'
 
@@ -31,7 +33,7 @@ const assertDone = async (site: Site, message?: string) => {
 test('without the old keys, one run replaces the CAs, and the nodes get the new CA first', async () => {
   const site = loseCas(await siteAt())
   await site.run(REPLACE)
-  const actions = site.actions(/put_pair/).join()
+  const actions = site.actions(/put_pair(?= \S*server)/).join()
   assert.match(
     actions.slice(0, actions.indexOf('put_pair')),
     /(restart billing.*){2}(restart vip-manager.*){2}/,
@@ -73,10 +75,30 @@ test('while a node lacks the new CA, no run installs a new server certificate, b
   const before = serverCertificates(site)
   await site.kill(0, REPLACE)
   site.turnOff('app2')
-  for (const command of [REPLACE, '12-rotate-certificates --finish --clients-updated', 'all'])
+  for (const command of [REPLACE, '12-rotate-certificates --finish --clients-updated'])
     assert.match((await site.fails(command)).text, /app2/)
+  assert.match((await site.fails('all')).text, /may not have the new CA.*--finish/s)
   site.switchOff('10.0.0.13')
   await site.fails('11-members', SWAP)
   assert.match(site.w.log.join('\n'), /member promote/)
   assert.deepEqual(serverCertificates(site), before)
 })
+
+test(
+  "a company's intermediate is no new CA, so a node that is down delays no renewal",
+  needs('openssl'),
+  async () => {
+    const company = certificateFolder()
+    company.ca('root', { subject: '/CN=Acme root', days: 900 })
+    company.ca('etcd', { subject: '/CN=Acme etcd', by: 'root', days: 800 })
+    company.write('ca.crt', company.read('etcd.pem') + company.read('root.pem'))
+    const clientCa = { certificate: company.at('ca.crt'), key: company.at('etcd-key.pem') }
+    const site = newSite({ ...SETTINGS, 'pki.clientCa': clientCa })
+    await site.fails('all')
+    await site.run(ACCESS)
+    const before = serverCertificates(site)
+    site.turnOff('app2')
+    assert.match((await site.fails('12-rotate-certificates')).text, /app2/)
+    assert.notEqual(serverCertificates(site)[0], before[0])
+  },
+)

@@ -10,6 +10,7 @@ import all from '../../../../runbooks/all.ts'
 import { clientCaFile, pair, peerCaFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { addNextCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { certificatesIn, issuerAmong } from '../../../../runbooks/etcd/pki/certificate.ts'
+import { simulatedUsers } from '../../etcd/clients/site.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { commandsOf, killed, killedRuns, moments } from '../../simulation/kill.ts'
@@ -87,12 +88,41 @@ test('no run installs a new server certificate until a client without nodes has 
   // No client can have a CA that does not exist yet.
   await assert.rejects(w.run(rotate, ['--ca', ...CONFIRM]), refusal)
   assert.equal(certificatesIn(local(w, 'access/app/ca.crt')).length, 2)
-  for (const runbook of [all, pki, rotate]) await assert.rejects(w.run(runbook), refusal)
+  await assert.rejects(w.run(rotate), refusal)
+  // Nor does a nightly job end the wait, not even without a known client or without quorum.
+  w.demo.access = undefined
+  const waits = { exit: 5, message: 'The clients may not have the new CA yet' }
+  for (const runbook of [all, pki]) await assert.rejects(w.run(runbook), waits)
+  for (const name of ['etcd2', 'etcd3']) w.on(name).runs = false
+  await assert.rejects(w.run(pki), waits)
+  for (const name of ['etcd2', 'etcd3']) w.on(name).runs = true
+  w.demo.access = { app: APP }
   assert.equal(signedBy(w, w.ca.certificate), 3)
+  // The settings now allow only the name of the new peer certificates.
+  for (const [peer] of onMembers(w, pair('peer').certificate)) assert.match(peer!.subject, /demo etcd peer/)
 
   await w.run(rotate, CONFIRM)
   assertReplaced(w, w.ca.certificate)
   assert.equal(local(w, 'access/app/ca.crt'), local(w, 'client-ca.crt'))
+})
+
+test('--clients-updated does not count in the run that writes the folders, also after a kill', async () => {
+  const w = await withoutBlock()
+  w.demo.access = { app: APP }
+  assert.ok(await killed(w, 1, () => w.run(rotate, ['--ca', ...CONFIRM])))
+  await assert.rejects(w.run(rotate, ['--ca', ...CONFIRM]), { message: /may cut off app/ })
+  assert.equal(signedBy(w, w.ca.certificate), 3)
+})
+
+test('a lost client CA is replaced together with a peer CA that has its key', async () => {
+  const w = await secured([], simulatedUsers(() => '').hooks)
+  w.demo.access = { app: APP }
+  await w.run(access)
+  const old = local(w, 'client-ca.crt')
+  for (const end of ['crt', 'key']) rmSync(join(w.demo.pki.directory, `client-ca.${end}`))
+  await assert.rejects(w.run(rotate, REPLACE), { message: /may cut off app/ })
+  await w.run(rotate, CONFIRM)
+  assertReplaced(w, old)
 })
 
 test('with authentication on, the users come before the folders are handed out', async () => {
@@ -137,6 +167,13 @@ test('a CA that only one member trusts never reaches pki/', async () => {
   assert.deepEqual([w.log, existsSync(join(w.demo.pki.directory, 'client-ca.crt'))], [[], false])
 })
 
+test('one member is not enough to name the lost CAs', async () => {
+  const w = await withoutBlock()
+  for (const name of ['etcd2', 'etcd3']) w.on(name).files.delete(clientCaFile)
+  await assert.rejects(w.run(rotate, REPLACE), { exit: 5 })
+  assert.equal(existsSync(join(w.demo.pki.directory, 'client-ca.crt')), false)
+})
+
 test('a clone without pki/ replaces the CAs only after --accept-record', async () => {
   const w = await secured()
   const old = local(w, 'client-ca.crt')
@@ -178,7 +215,7 @@ test('--finish is refused for a client that has connected during the run', async
   })
   for (const end of ['crt', 'key']) rmSync(join(w.demo.pki.directory, `client-ca.${end}`))
   w.onRequest(() => {
-    isConnected = w.log.some(line => line.includes('put_pair'))
+    isConnected = w.log.some(line => /put_pair \S*server/.test(line))
   })
   await assert.rejects(w.run(rotate, REPLACE), { exit: 5, message: /old client CA may cut off 10.0.0.99/ })
 })

@@ -28,6 +28,7 @@ import { site } from '../../etcd/clients/site.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { secured } from '../promises/fixture.ts'
 import { adopted, clone, daysAgo, reread, withRestic } from './fixture.ts'
 
 const prepared = (runbook: Runbook, demo: ClusterSpec, ...words: string[]) =>
@@ -45,6 +46,15 @@ const shared = async () => {
   const served = () => w.on('etcd2').files.get(pair('server').certificate)!.text
   return { w, a, fetch, served }
 }
+
+test('--accept-record in a new clone takes no CA for lost that restic has', async () => {
+  const w = await secured()
+  const first = withRestic(w.demo)
+  await w.run(pki, [], first)
+  const second = clone(first, { isNew: true })
+  await w.run(pki, ['--accept-record'], second)
+  assert.ok(existsSync(join(second.pki.directory, 'client-ca.key')))
+})
 
 test('each run names the fetch if files in pki/ are missing or expired, and the fetch brings them', async () => {
   const { w, a, fetch } = await shared()
