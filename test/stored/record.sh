@@ -1,0 +1,92 @@
+#!/bin/bash
+# `npm run stored -- COMMIT`: operates a lab with the code of that release, and packs what it has stored into VERSION.tar.xz.
+# shellcheck disable=SC1091 # the helpers of the end-to-end tests
+set -euo pipefail
+[ $# = 1 ] || { echo 'usage: npm run stored -- COMMIT' >&2 && exit 2; }
+. "$(dirname "$0")/../e2e/cluster/lab.bash"
+
+work=$(mktemp -d)
+trap 'lab_down; rm -rf "$work"' EXIT
+mkdir -m 700 "$work"/{release,etcd,etcd/secrets,hosts,events}
+git -C "$ROOT" archive "$1" | tar -x -C "$work/release"
+install -D "$ROOT/test/stored/events.ts" "$work/release/test/stored/events.ts"
+(cd "$work/release" && npm ci --omit=dev --no-audit --loglevel=error)
+version=$(node -p "require('$work/release/package.json').version")
+
+# A run stores the operator's host name and paths, so it gets neutral ones.
+ZX=(unshare --mount --uts sh -c "hostname operator && mount --bind $work /srv && cd /srv/etcd && exec \"\$@\"" - /srv/release/bin/zx)
+apply() { "${ZX[@]}" "runbooks/$1.ts" "${@:2}" </dev/null; }
+# Releases differ in the runbooks that ask for the cluster's name, and each refuses an option that it does not need.
+confirmed() {
+  if [[ $(apply "$1" --help) == *--confirm-cluster* ]]; then apply "$@" --yes --confirm-cluster stored; else apply "$@" --yes; fi
+}
+remove_from_inventory() { sed -i "/^      $1:/d" hosts.yaml; }
+
+# All that the runbooks write on a host, except binaries and the inside of data directories.
+FIND="cd / && shopt -s nullglob && find etc/etcd* etc/hosts etc/haprox[y]/{etcd,haproxy.cfg} etc/*.d/etcd* \
+  etc/systemd/system/{etcd,haproxy}* opt/etc[d]/{bin,libexec} var/backups/etc[d] var/lib/etcd* -path '*.etcd*/*/*/*' -prune -o"
+copy_host() {
+  mkdir "../hosts/$1"
+  on "$1" bash -c "$FIND -printf '%y %#m %u %g %Ts /%p %l\n'" >"../hosts/$1.list"
+  on "$1" bash -c "$FIND -print | tar -c --no-recursion -T -" | tar -x -C "../hosts/$1"
+}
+
+echo "Recording $version"
+lab_up stored --members 4 --lbs 2
+cd "$work/etcd"
+
+# lb2 stores the restic repositories.
+store=sftp:store@$(address lb2)
+(umask 077 && openssl rand -hex 16 >secrets/restic && openssl rand -hex 16 >secrets/restic-pki)
+ssh-keygen -q -t ed25519 -N '' -C '' -f secrets/sftp
+ssh-keyscan -t ed25519 "$(address lb2)" >secrets/known_hosts
+on lb2 sh -c 'useradd -m -p "*" store && mkdir ~store/.ssh && cat >~store/.ssh/authorized_keys' <secrets/sftp.pub
+mkdir keys && cp -a "$LAB_KEYS" keys/
+install -m 644 "$INVENTORY" hosts.yaml
+remove_from_inventory lb2
+cat >>hosts.yaml <<END
+    access:
+      billing: /billing/
+      reports: { write: [/reports/], httpGateway: true }
+      pg: { patroni: /service/ }
+      leaver: /leaver/
+    backup:
+      schedule: yearly
+      elsewhere:
+        repository: $store:etcd
+        passwordFile: secrets/restic
+        identityFile: secrets/sftp
+        knownHostsFile: secrets/known_hosts
+        pki: { repository: $store:pki, passwordFile: secrets/restic-pki }
+END
+
+apply all --yes
+apply 13-client-access --yes
+remove_from_inventory leaver
+confirmed 13-client-access
+remove_from_inventory etcd4
+confirmed 11-members
+apply 12-rotate-certificates --ca peer --yes
+apply 08-backup --now
+apply 09-restore --snapshot latest --confirm-cluster stored
+confirmed 13-client-access
+apply all --yes
+
+for host in etcd{1,2,3,4} lb1; do copy_host "$host"; done
+on lb2 tar -c -C /home/store --transform 's,^,restic/,' etcd pki | tar -x -C ..
+cp -a . ../operator
+rm -r ../operator/{keys,.runs}
+date -u +%FT%TZ >../time
+
+cp ../release/docs/events.md ../events
+for mode in dry-run yes; do
+  "${ZX[@]}" /srv/release/test/stored/events.ts --json "--$mode" >"../events/$mode.jsonl" || [ $? = 10 ]
+done
+
+"${ZX[@]}" runbooks/09-restore.ts --snapshot latest --again --confirm-cluster stored </dev/null &
+eventually 120 on etcd1 test -e /var/lib/etcd/etcd1.etcd.restoring
+kill -KILL $!
+on etcd1 cat /var/lib/etcd/etcd1.etcd.restoring >../killed-restore
+
+tar -cJf "$ROOT/test/stored/$version.tar.xz" -C .. --owner=0 --group=0 operator hosts restic events killed-restore time
+echo "Wrote test/stored/$version.tar.xz"
