@@ -28,7 +28,7 @@ example() { awk -v number="$1" '/^```$/ { code = 0 } code && n == number; /^```[
   npx zx runbooks/all.ts --yes
   on etcd2 systemctl stop etcd
   run -1 npx zx runbooks/status.ts
-  follow 'npx zx'
+  follow 'npx zx runbooks/04-cluster'
   npx zx runbooks/status.ts
 }
 
