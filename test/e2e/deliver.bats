@@ -102,7 +102,7 @@ nightly_job() {
   runbook 13-client-access --yes --confirm-cluster "$LAB"
 }
 
-@test 'the nightly job delivers a due renewal, and nobody confirms it' {
+@test 'the nightly job delivers a due renewal without a confirmation' {
   due
   run -0 nightly_job
   [[ $output != *handed-out* ]]
