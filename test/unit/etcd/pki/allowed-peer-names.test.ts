@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
 import { execSync } from 'node:child_process'
-import { rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { allowedPeerNames } from '../../../../runbooks/etcd/pki/allowed-peer-names.ts'
+import { CA_KINDS } from '../../../../runbooks/etcd/pki/ca.ts'
+import { addFirstCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
 import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
@@ -88,6 +90,15 @@ test('an etcd that cannot read the setting from a file needs flags', needs('open
     assert.throws(() => guard(cluster, { version }), { exit: 2, message })
   }
   guard(cluster, { version: '3.4.45', style: 'flags' })
+})
+
+test('that etcd can still leave a shared CA, as after an adoption', needs('openssl'), async () => {
+  const { certs, demo } = providedCertificates()
+  const cluster = demo({ from: undefined })
+  mkdirSync(cluster.pki.directory, { recursive: true })
+  for (const kind of CA_KINDS) await addFirstCa(cluster, kind, certs.read('ca.pem'))
+  assert.deepEqual(guard(cluster), { 'allowed-cn': ['demo etcd peer'] })
+  assert.deepEqual(guard(cluster, { version: '3.4.45' }), {})
 })
 
 test('peers with their own CA need no name', needs('openssl'), () => {
