@@ -83,13 +83,13 @@ export async function pause(cluster: Cluster, prefix: string): Promise<void> {
   await stopIf(cannotPause(cluster, prefix))
   const keys = await readPatroniKeys(cluster, prefix)
   const { member, config } = keys
-  if (!showsPause(config) && !cluster.isPlan())
-    started.set(cluster.facts, new Set(started.get(cluster.facts)).add(prefix))
-  if (!showsPause(config))
+  if (!showsPause(config)) {
+    if (!cluster.isPlan()) started.set(cluster.facts, new Set(started.get(cluster.facts)).add(prefix))
     await member.change`${member.etcdctl} txn >/dev/null <"$SESSION"/${unlessConfigChanged(prefix, keys, [
       put(`${prefix}config`, JSON.stringify({ ...objectIn(config), pause: true })),
       put(prefix + PAUSE_MARKER, config!.value),
     ])}`
+  }
   await stopIf(
     waitFor(cluster, () => notPaused(cluster, prefix, keys.leader && String(keys.leader.value)), TIMEOUT),
   )
@@ -106,15 +106,15 @@ export async function pausePatroni({ cluster, change }: Run, prefix: string): Pr
   })
 }
 
-/** The prefixes that have a marker. */
+/** The prefixes that have a marker. @throws Problem exit 1 if the search fails */
 const markedPrefixes = async (cluster: Cluster): Promise<string[]> => {
   const namespaces = [...new Set(patroniWithNodes(cluster).map(({ patroni }) => patroni!))]
   const member = namespaces.length > 0 && (await memberToSearch(await inspect(cluster)))
   if (!member) return []
   const read = (namespace: string) =>
-    member.output(
-      sh`${member.etcdctl} get --prefix --keys-only ${namespace} | grep -ax ${`.\\{1,200\\}/${PAUSE_MARKER}`} | head -n ${MAX_COMMANDS}`,
-    )
+    member.output(sh`
+      keys=$(${member.etcdctl} get --prefix --keys-only ${namespace}) || read_failed 'etcdctl get'
+      printf '%s\\n' "$keys" | grep -ax ${`.\\{1,200\\}/${PAUSE_MARKER}`} | head -n ${MAX_COMMANDS}`)
   const keys = (await Promise.all(namespaces.map(read))).flatMap(output => linesOf(output))
   const prefixes = keys.map(key => key.slice(0, -PAUSE_MARKER.length))
   return [...new Set(prefixes)].filter(prefix => isPlainPrefix(prefix) && mayPause(cluster, prefix))
@@ -190,7 +190,8 @@ async function resume(cluster: Cluster, prefix: string) {
 /** For `run.finally`: ends the pauses of this run, and those of a killed run. @throws Problem if a pause stays */
 export async function endPauses({ cluster, change }: Run): Promise<void> {
   const problems: Problem[] = []
-  const prefixes = new Set([...(started.get(cluster.facts) ?? []), ...(await markedPrefixes(cluster))])
+  const marked = await markedPrefixes(cluster).catch(error => void problems.push(toProblem(error)))
+  const prefixes = new Set([...(started.get(cluster.facts) ?? []), ...(marked ?? [])])
   started.delete(cluster.facts)
   for (const prefix of prefixes)
     try {

@@ -29,12 +29,10 @@ describe("Patroni's pause", () => {
     assert.deepEqual([configOf(s), s.patroni.hasMarker()], [OPERATORS_PAUSE, false])
   })
 
-  test('ends although the search for its marker fails', async () => {
-    const s = await outdated()
-    s.w.forge((_, query, honest) =>
-      query.includes('--keys-only') && query.includes('paused-by') ? '' : honest,
-    )
-    await s.run(ACCESS)
+  test('ends although the search for its marker fails, and the run and status report that failure', async () => {
+    const s = await outdated(({ w }) => w.failReads((_, script) => script.includes('paused-by')))
+    assert.match((await s.fails(ACCESS)).text, /Cannot read the state of etcd1/)
+    assert.match((await s.findings()).join('\n'), /^fail unreadable/)
     assertUnharmed(s)
   })
 
