@@ -19,8 +19,8 @@ export type ClientMachine = Machine & {
   programs?: Record<string, Program>
   /** The programs fail unless the certificates and settings are these. */
   worksOnlyWith?: string
-  /** Addresses at which another etcd answers. */
-  otherEtcd?: string[]
+  /** The names at which an etcd answers, and their addresses. */
+  openHosts?: Record<string, string>
 }
 
 export const UNITS = {
@@ -114,7 +114,7 @@ export const nodeOutput = (m: ClientMachine, script: string): string | undefined
     const { loaded = {} } = running(m).find(({ pid }) => pid === words[0]) ?? {}
     return words.filter((path, at) => at > 0 && m.files.get(path)?.text !== loaded[path]).join('\n')
   }
-  if (name === 'addresses_if_open') return m.otherEtcd?.includes(words[0]!) ? `open\n${words[0]}` : ''
+  if (name === 'addresses_if_open') return m.openHosts?.[words[0]!] ? `open\n${m.openHosts[words[0]!]}` : ''
   if (name === 'sees_directory') return ''
   if (script.includes('readyz_status')) return rejection(m) ? '500' : '200'
   if (script.startsWith('readlink -m -- ')) return m.files.get(words[2]!)?.target ?? words[2]

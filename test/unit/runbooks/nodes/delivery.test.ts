@@ -157,7 +157,15 @@ describe('A delivery skips a node, and names it:', () => {
       'the endpoints of another etcd that answers',
       s => {
         editSettings(s, text => text.replace(/hosts: .*/, 'hosts: 10.0.7.1:2379'))
-        s.on('pg2').otherEtcd = ['10.0.7.1']
+        s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1' }
+      },
+      /pg on pg2 uses another etcd/,
+    ],
+    [
+      "another etcd with a member's name, as in a drill",
+      s => {
+        editSettings(s, text => text.replace(/hosts: .*/, 'hosts: etcd1:2379'))
+        s.on('pg2').openHosts = { etcd1: '10.0.7.1' }
       },
       /pg on pg2 uses another etcd/,
     ],
@@ -181,6 +189,14 @@ describe('A delivery skips a node, and names it:', () => {
       assert.match(text, expected)
       assert.deepEqual([exit, s.w.log], [5, []])
     })
+
+  test('but not a name that leads to a member', async () => {
+    const s = await siteAt()
+    editSettings(s, text => text.replace(/hosts: .*/, 'hosts: etcd1:2379'))
+    s.on('pg2').openHosts = { etcd1: '10.0.0.11' }
+    await s.run(ACCESS)
+    assert.doesNotMatch(s.textOn('pg2', PATRONI_FILE)!, /etcd1:2379/)
+  })
 })
 
 test("Patroni's other ways to name its endpoints are removed, because it prefers them", async () => {
