@@ -7,7 +7,6 @@ import { largeTable, sizingTable } from './large/figures.ts'
 import type { PartName } from './options.ts'
 import { plotsOf } from './plots.ts'
 import { NOTHING, type Results, type Run } from './results.ts'
-import { summaryOf } from './summary.ts'
 import { formatDuration } from './svg.ts'
 import { aimOf, MEASUREMENTS, TARGETS, type Target, verdict } from './targets.ts'
 
@@ -111,7 +110,6 @@ const MADE: Record<string, (results: Results) => string> = {
 
 const PAGES: Record<string, typeof MADE> = {
   'test/bench/README.md': MADE,
-  'docs/results.md': { summary: summaryOf },
   'docs/sizing.md': { sizing: sizingTable },
 }
 

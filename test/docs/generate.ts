@@ -21,8 +21,11 @@ mkdirSync(PAGES, { recursive: true })
 for (const [file, text] of await collectPages()) writeFileSync(new URL(file, PAGES), text)
 writeFileSync(GUARDS_PAGE, guardsPage())
 writeFileSync(`${ROOT}test/e2e/README.md`, currentPage())
-for (const [file, text] of bench.pagesOf(bench.loadResults())) writeFileSync(ROOT + file, text)
-for (const [file, text] of reliability.pagesOf(reliability.loadResults()!)) writeFileSync(ROOT + file, text)
+for (const [file, text] of [
+  ...bench.pagesOf(bench.loadResults()),
+  reliability.pageOf(reliability.loadResults()!),
+])
+  writeFileSync(ROOT + file, text)
 
 if (newRun) saveRecording(newRun)
 writeFileSync(PICTURE, picture())

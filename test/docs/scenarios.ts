@@ -101,7 +101,7 @@ export const ROWS: Row[] = [
       '13-client-access',
     ],
     4: [
-      'Patroni and Kubernetes keep working while runbooks run: see [the measurements](../../docs/results.md#patroni-and-kubernetes)',
+      'Patroni and Kubernetes keep working while runbooks run: see [the measurements](../reliability/README.md#patroni-and-kubernetes)',
       '04-cluster, 08-backup, 10-upgrade, 11-members, 12-rotate-certificates, 13-client-access, 14-maintenance',
     ],
     5: [

@@ -4,7 +4,6 @@ import { withMade } from '../docs/generated-section.ts'
 import { ROOT } from '../lab/paths.ts'
 import { textOf } from '../runner/bats.ts'
 import { type CaseResult, type Results, read, written } from './results.ts'
-import { summaryOf } from './summary.ts'
 import { tablesOf } from './tables.ts'
 
 const escaped = (text: string): string =>
@@ -36,12 +35,13 @@ export const loadResults = (): Results | undefined => {
   return text ? read(text) : undefined
 }
 
-/** Each page that shows these results, with its new text. Paths are relative to the repository. */
-export const pagesOf = (results: Results): [file: string, text: string][] =>
-  Object.entries({
-    'test/reliability/README.md': tablesOf(results),
-    'docs/results.md': summaryOf(results.cases),
-  }).map(([file, made]) => [file, withMade(textOf(ROOT + file), BEGIN, made, `${file} has lost its markers`)])
+const PAGE = 'test/reliability/README.md'
+
+/** The page that shows these results, with its new text. The path is relative to the repository. */
+export const pageOf = (results: Results): [file: string, text: string] => [
+  PAGE,
+  withMade(textOf(ROOT + PAGE), BEGIN, tablesOf(results), `${PAGE} has lost its markers`),
+]
 
 /** A kill leaves the old file or the new file. */
 const replace = (path: string, text: string): void => {
@@ -50,7 +50,7 @@ const replace = (path: string, text: string): void => {
   renameSync(temporary, path)
 }
 
-/** Writes the JUnit report. Without --quick, also writes the results and the pages. */
+/** Writes the JUnit report. Without --quick, also writes the results and the page. */
 export const saveResults = (results: Results, quick: boolean): void => {
   mkdirSync(SCRATCH, { recursive: true })
   writeFileSync(`${SCRATCH}/reliability.xml`, junit(results.cases))
@@ -58,5 +58,5 @@ export const saveResults = (results: Results, quick: boolean): void => {
   // Keep local paths out of the results.
   const text = written(results).replaceAll(ROOT, '').replaceAll(`${tmpdir()}/`, '')
   replace(RESULTS, text)
-  for (const [file, page] of pagesOf(read(text))) replace(ROOT + file, page)
+  replace(ROOT + PAGE, pageOf(read(text))[1])
 }

@@ -3,13 +3,13 @@ import { PARTS, type PartName } from './case.ts'
 import { clientsTable } from './clients/table.ts'
 import { type CaseResult, casesOf, failuresOf, keyOf, lastLine, type Results, totalOf } from './results.ts'
 
-export const count = (number: number): string => number.toLocaleString('en')
+const count = (number: number): string => number.toLocaleString('en')
 const minutes = (seconds: number): string => count(Math.ceil(seconds / 60))
 const quoted = (text?: string): string => (text ? `\`\` ${text} \`\`` : '')
-export const allOf = (values: (string | number | undefined)[]): string =>
+const allOf = (values: (string | number | undefined)[]): string =>
   [...new Set(values.filter(value => value !== undefined && value !== ''))].join(', ')
 
-export const passed = (cases: CaseResult[]): string => {
+const passed = (cases: CaseResult[]): string => {
   const { ok, of } = totalOf(cases)
   return ok === of ? `${count(ok)} of ${count(of)}` : `**${count(ok)} of ${count(of)}**`
 }

@@ -9,7 +9,7 @@ const GOAL_MS = 1000
 /** A leadership transfer can drop a forwarded write, which then times out after 7 s. Only a longer pause fails a case. */
 const LIMIT_MS = 8000
 
-export const isDisturbed = ({ demotions, errors, longestPauseMs }: Measured['clients'][string]): boolean =>
+const isDisturbed = ({ demotions, errors, longestPauseMs }: Measured['clients'][string]): boolean =>
   demotions > 0 || errors > 0 || longestPauseMs > GOAL_MS
 
 const cell = (client?: Measured['clients'][string]): string => {
