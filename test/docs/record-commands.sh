@@ -23,8 +23,8 @@ attach() { # OPTION…: adds the standard input to the page of the last runbook.
     const lines = fs.readFileSync(0, "utf8").trimEnd().split(/ *\n/)
     console.log(JSON.stringify({ ...values, lines }))' -- --runbook="$last" "$@" >>"$log"
 }
-show() { # HOST PATH TEMPLATE [--folded]
-  on "$1" cat "$2" | attach --host="$1" --title="$2" --template="$3" "${@:4}"
+show() { # HOST PATH TEMPLATE
+  on "$1" cat "$2" | attach --host="$1" --title="$2" --template="$3"
 }
 show_output() { # HOST TITLE COMMAND
   on "$1" sh -ec "$3" | attach --host="$1" --title="$2" --command="$3"
@@ -39,7 +39,6 @@ apply 00-preflight
 
 record 'On new hosts, with a mirror:' 01-install
 show_tree etcd1 'The binaries' /opt/etcd
-show etcd1 /etc/profile.d/etcd.sh profile.d/etcd.sh
 
 record 'On new hosts:' 02-unit
 show etcd1 /etc/systemd/system/etcd.service etcd.service
@@ -49,7 +48,6 @@ show_tree etcd1 'The directories' /var/lib/etcd
 
 apply 05-pki
 show_tree etcd1 'The files of a member' /etc/etcd/ssl
-show_tree lb1 'The files of a load balancer' /etc/haproxy/etcd
 show_output etcd1 'The server certificate' 'openssl x509 -in /etc/etcd/ssl/server/tls.crt -noout -issuer -subject -dates \
     -ext basicConstraints,keyUsage,extendedKeyUsage,subjectAltName'
 
@@ -62,11 +60,9 @@ show etcd1 /opt/etcd/bin/etcdctls etcdctls.sh
 
 apply 07-haproxy
 show lb1 /etc/haproxy/haproxy.cfg haproxy.cfg
-show lb1 /etc/systemd/system/haproxy.service.d/etcd-runbooks.conf haproxy.service.d/etcd-runbooks.conf --folded
 
 apply 08-backup
 show etcd1 /etc/systemd/system/etcd-backup.timer etcd-backup.timer
-show etcd1 /etc/systemd/system/etcd-backup.service etcd-backup.service
 on etcd1 systemctl start etcd-backup.service
 show_tree etcd1 'The backups' "/var/backups/etcd/$LAB"
 

@@ -12,7 +12,6 @@ export type RecordedFile = {
   command?: string
   template?: string
   templateSha256?: string
-  folded?: boolean
   lines: string[]
 }
 
@@ -36,16 +35,15 @@ const LANGUAGES: Record<string, string> = {
   sh: 'sh',
   service: 'ini',
   timer: 'ini',
-  conf: 'ini',
 }
 
 /** Markdown with a heading. */
-export const fileSection = ({ title, host, command, template, folded, lines }: RecordedFile): string => {
+export const fileSection = ({ title, host, command, template, lines }: RecordedFile): string => {
   const language = LANGUAGES[template?.split('.').at(-1) ?? ''] ?? ''
   const block = [`\`\`\`${language}`, ...(command ? [`$ ${command}`] : []), ...lines, '```'].join('\n')
   return [
     `### ${title}`,
     template ? `On ${host}, from [its template](../../runbooks/templates/${template}):` : `On ${host}:`,
-    folded ? `<details><summary>${lines.length} lines</summary>\n\n${block}\n</details>` : block,
+    block,
   ].join('\n\n')
 }

@@ -70,7 +70,6 @@ const nameOf = ({ number, title }: Runbook) => [number, title].filter(Boolean).j
 const linksOf = ({ name }: Runbook, next?: Runbook): string =>
   [
     `[The script](../../runbooks/${name}.ts)`,
-    '[Safety](../safety.md)',
     '[All docs](../README.md)',
     ...(next ? [`Next: [${nameOf(next)}](${next.name}.md)`] : []),
   ].join(' · ')
