@@ -75,7 +75,7 @@ export const endState = async (lab: TestLab): Promise<string[]> => {
 
 /** The generated files that the other tools copy: scripts, units, settings and the CRL. */
 const TEXTS =
-  /^\/(?:etc\/(?:hosts|etcd\/(?:etcd\.yaml|ssl\/revoked\.crl)|haproxy\/haproxy\.cfg|profile\.d\/.*|systemd\/system\/.*)|opt\/etcd\/(?:bin|libexec)\/.*)$/
+  /^\/(?:etc\/(?:hosts|etcd\/(?:etcd\.yaml|ssl\/revoked\.crl)|haproxy\/haproxy\.cfg|(?:profile|tmpfiles)\.d\/.*|systemd\/system\/.*)|opt\/etcd\/(?:bin|libexec)\/.*)$/
 
 /** The other tools write no bootstrap marker file, so the guard would block their first start. */
 const unguarded = (text: string): string =>

@@ -50,6 +50,7 @@
         mkdir -p /opt/etcd/{{ etcd_version }} /opt/etcd/bin /etc/etcd/ssl/server /etc/etcd/ssl/peer /etc/etcd/ssl/client
         rm -rf /var/lib/etcd && mkdir -p /var/lib/etcd/{{ inventory_hostname }}.etcd
         chown -R etcd:etcd /var/lib/etcd && chmod -R 700 /var/lib/etcd && chown root /var/lib/etcd && chmod 710 /var/lib/etcd
+        touch /etc/tmpfiles.d/etcd-server.conf
 
     - name: Download etcd
       ansible.builtin.shell: curl -fsSL {{ etcd_url }} -o /tmp/etcd.tar.gz && echo '{{ etcd_sha256 }}  /tmp/etcd.tar.gz' | sha256sum -c

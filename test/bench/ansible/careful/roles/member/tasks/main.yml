@@ -86,6 +86,7 @@
   ansible.builtin.copy: { src: '{{ own }}{{ item.path }}', dest: '{{ item.path }}', mode: '{{ item.mode }}' }
   loop:
     - { path: /etc/profile.d/etcd.sh, mode: '0644' }
+    - { path: /etc/tmpfiles.d/etcd-server.conf, mode: '0644' }
     - { path: /opt/etcd/bin/etcdctls, mode: '0755' }
     - { path: /etc/etcd/ssl/revoked.crl, mode: '0644' }
   loop_control: { label: '{{ item.path }}' }
