@@ -92,14 +92,17 @@ test('an etcd that cannot read the setting from a file needs flags', needs('open
   guard(cluster, { version: '3.4.45', style: 'flags' })
 })
 
-test('that etcd can still leave a shared CA, as after an adoption', needs('openssl'), async () => {
-  const { certs, demo } = providedCertificates()
-  const cluster = demo({ from: undefined })
-  mkdirSync(cluster.pki.directory, { recursive: true })
-  for (const kind of CA_KINDS) await addFirstCa(cluster, kind, certs.read('ca.pem'))
-  assert.deepEqual(guard(cluster), { 'allowed-cn': ['demo etcd peer'] })
-  assert.deepEqual(guard(cluster, { version: '3.4.45' }), {})
-})
+test(
+  'no name is required while a shared CA is replaced, because the old peer certificates lack it',
+  needs('openssl'),
+  async () => {
+    const { certs, demo } = providedCertificates()
+    const cluster = demo({ from: undefined })
+    mkdirSync(cluster.pki.directory, { recursive: true })
+    for (const kind of CA_KINDS) await addFirstCa(cluster, kind, certs.read('ca.pem'))
+    for (const version of ['3.4.45', '3.5.33']) assert.deepEqual(guard(cluster, { version }), {})
+  },
+)
 
 test('peers with their own CA need no name', needs('openssl'), () => {
   const { certs, demo } = providedCertificates()
