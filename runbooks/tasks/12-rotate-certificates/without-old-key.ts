@@ -1,4 +1,4 @@
-import { notice, refused, warning } from '../../../lib/errors/problem.ts'
+import { firstFailure, notice, refused, warning } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
@@ -7,11 +7,13 @@ import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
 import { checkNamespaces, folderChanges } from '../../etcd/clients/folder.ts'
 import { ofAllNodes } from '../../etcd/clients/nodes/deliver.ts'
 import { type NodeState, readNodes } from '../../etcd/clients/nodes/delivery.ts'
+import { inspectMembers } from '../../etcd/cluster/state.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import type { CaKind } from '../../etcd/pki/ca.ts'
 import { addFirstCa, reminderToBackUpPki } from '../../etcd/pki/ca-lifecycle.ts'
 import { keptNames } from '../../etcd/pki/host-names.ts'
 import { lostNames } from '../../etcd/pki/losses.ts'
+import { quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
 import { harmOfStop } from '../../etcd/service/stop-harm.ts'
 
 // pki/ has no key of a CA that the members trust: the cluster was adopted or moved, or the key is lost.
@@ -58,7 +60,9 @@ async function showEffects({ cluster, members, losses, report }: Run) {
   await report(
     others.length > 0 &&
       notice(`No run delivers files to ${listedFew(others)}. This run stops until you have handed them out`),
-    warning('A client that is neither under access nor connected now, such as a cron job, will lose access', {
+    warning('A client that is not under access can lose access', {
+      because:
+        'the run does not notice a program that is not connected now, or that runs on the node of another client',
       next: 'see “Find every client” in docs/coming-from.md',
     }),
   )
@@ -73,6 +77,13 @@ export async function createFirstCas(run: Run, old: Map<CaKind, string>) {
     await checkNodes(run, ofClients)
     await showEffects(run)
   }
+  // These CAs sign immediately. So no member can join until the other members have restarted.
+  await run.checkRealRun(
+    'Check that the members can restart',
+    firstFailure(
+      ...(await inspectMembers(run.members)).map(one => quorumWouldBeLost(one, options.allowDowntime)),
+    ),
+  )
   await run.checkRealRun('Check that clients tolerate a restart', harmOfStop(run, run.members))
   await run.agree(
     `Each member restarts up to twice. Replace the ${listed([...old.keys()])} CA, whose key is not in pki/?`,

@@ -61,6 +61,13 @@ test('nodes that are down stop that run before any change, and it names them all
   assert.deepEqual([site.w.log, existsSync(site.local('client-ca.crt'))], [[], false])
 })
 
+test('so does a member that the quorum needs for the restarts', async () => {
+  const site = loseCas(await siteAt())
+  site.w.machines.get('10.0.0.13:22')!.runs = false
+  assert.match((await site.fails(REPLACE)).text, /etcd3 is down/)
+  assert.deepEqual([site.w.log, existsSync(site.local('client-ca.crt'))], [[], false])
+})
+
 test('so does a node on which no Patroni runs', async () => {
   const site = loseCas(await siteAt())
   const pg = { patroni: '/service/', nodes: ['10.0.0.42', '10.0.0.43', '10.0.0.41'] }
