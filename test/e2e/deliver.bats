@@ -158,6 +158,16 @@ nightly_job() {
   done
 }
 
+@test 'a rollback also restarts the client if one of the files was new' {
+  on lb2 rm $FILES/etcdctl.env
+  hook lb2 check "! test -e $FILES/etcdctl.env"
+  run -1 runbook 13-client-access
+  run ! on lb2 test -e /run/shop/etcd/etcdctl.env
+  hook lb2 check ''
+  run -0 runbook 13-client-access
+  all_work
+}
+
 @test 'after a kill at each step of a delivery, the same command resumes' {
   for stage in $(KILL_AT=${KILL_AT:-all} kill_at folder start check next-node power); do
     echo "KILL_AT=$stage"

@@ -52,10 +52,12 @@ wait_stable() { # UNIT
 }
 
 # Shown as: check that the user $1 can read the files
-can_read() { # USER FILE...
+can_read() { # USER FILE...: ignores a missing file, because a rollback removes new files
   reader=$1
   shift
-  for path; do runuser -u "$reader" -- test -r "$path" || die "$reader cannot read $path: check the directories above it"; done
+  for path; do
+    [ ! -e "$path" ] || runuser -u "$reader" -- test -r "$path" || die "$reader cannot read $path: check the directories above it"
+  done
 }
 
 is_gone() { # PID...
