@@ -19,14 +19,17 @@ export async function pauseUntilDelivery(run: Run, folders: ClientFolder[]): Pro
     if (ofPatroni.some(({ access }) => leadsTo(access, 'patroni', prefix))) await pausePatroni(run, prefix)
 }
 
-/** A pause that fails delays no revocation. */
+/** For an urgent change, which a pause that fails must not delay. `change` starts a sentence. */
+export const tryToPause = (run: Run, folders: ClientFolder[], change: string): Promise<unknown> =>
+  pauseUntilDelivery(run, folders).catch(error => {
+    const { exit, message } = toProblem(error)
+    if (exit === EXIT.interrupted) throw error
+    return run.report(warning(`${message}. ${change} can demote PostgreSQL`))
+  })
+
 export async function pauseForRevocation(run: Run, serials: string[]): Promise<void> {
   const isRevoked = (folder: ClientFolder) =>
     folder.program === 'patroni' &&
     serials.includes(inspectCertificate(textOf(folder.certificate) ?? '')?.serial ?? '')
-  await pauseUntilDelivery(run, clientFolders(run.cluster).filter(isRevoked)).catch(error => {
-    const { exit, message } = toProblem(error)
-    if (exit === EXIT.interrupted) throw error
-    return run.report(warning(`${message}. The revocation can demote PostgreSQL`))
-  })
+  await tryToPause(run, clientFolders(run.cluster).filter(isRevoked), 'The revocation')
 }

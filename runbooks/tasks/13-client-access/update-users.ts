@@ -15,7 +15,7 @@ import { endWatches } from '../../etcd/service/revoke.ts'
 import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
 import { needsPassword, wouldDemote } from './lockout.ts'
 import { confirmLosses, lossesOf } from './losses.ts'
-import { pauseUntilDelivery } from './pause.ts'
+import { pauseUntilDelivery, tryToPause } from './pause.ts'
 import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
 
 // The steps that change users and roles. Their commands are in user-resources.ts.
@@ -71,7 +71,9 @@ export async function updateUsers(
     })),
   ]
   await confirmLosses(run, member, losses, agreed)
-  if (!options.allowDowntime) await pauseUntilDelivery(run, replaced)
+  await (options.allowDowntime
+    ? tryToPause(run, replaced, 'The new password')
+    : pauseUntilDelivery(run, replaced))
   await ensure('Update users and roles', [member], host => allUsers(host, planned(run, agreed)))
   // These clients are locked out now.
   await deliverFolders(run, replaced.filter(hasNodes))

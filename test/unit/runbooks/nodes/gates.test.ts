@@ -127,5 +127,9 @@ describe('13-client-access', () => {
       /also runs as pg2.*the old passwords still work/s,
     )
     assert.deepEqual(s.actions(/user delete/), [])
+
+    await s.run(`${ACCESS} --allow-downtime`, ONLY_PRIMARY)
+    assert.deepEqual(s.actions(/user delete/).slice(0, 3), ['txn', 'user delete', 'pg1 restart patroni'])
+    assertUnharmed(s)
   })
 })
