@@ -2,6 +2,7 @@ import { dirname, join } from 'node:path'
 import { failed, type Problem, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { textOf } from '../../../../lib/resources/local-files.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
+import { protectOutput, secretWouldBeLogged } from '../../../../lib/ssh/sudo.ts'
 import { asWord, isPath } from '../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
@@ -31,6 +32,8 @@ export const folderText = ({ plannedFolders }: ClusterSpec, folder: ClientFolder
 
 /** Undefined if the file does not exist. @throws Problem if the path has something else */
 export const readSmallFile = async (node: Host, path: string): Promise<string | undefined> => {
+  // Preflight refuses such a member, but does not visit the other nodes.
+  if (node.sudoLogs?.output) throw secretWouldBeLogged(node, protectOutput(node))
   const found = await node.file(path)
   if (found && (found.type !== 'file' || !(found.size <= MAX_BYTES)))
     throw unknownLayout(`${path} is not a regular file of at most ${MAX_BYTES} bytes`)

@@ -190,6 +190,16 @@ describe('A delivery skips a node, and names it:', () => {
       assert.deepEqual([exit, s.w.log], [5, []])
     })
 
+  test("sudo's log of the output, which would get the passwords in patroni.yml", async t => {
+    const s = await siteAt()
+    const reads: string[] = []
+    s.sudoLogs.output = true
+    t.after(() => Object.assign(s.sudoLogs, { output: false }))
+    s.w.forge((_, query, honest) => reads.push(query) && honest)
+    assert.match((await s.findings()).join('\n'), /node-undeliverable: .*sudo.*pg1/)
+    assert.ok(!reads.includes(`text ${PATRONI_FILE}`))
+  })
+
   test('but not a name that leads to a member', async () => {
     const s = await siteAt()
     editSettings(s, text => text.replace(/hosts: .*/, 'hosts: etcd1:2379'))
