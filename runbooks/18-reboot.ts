@@ -103,6 +103,7 @@ export default runbook(
       machine => returnToService(run, machine),
       { notes: [] },
     )
+    await endPauses(run)
 
     const outdated = options.own.has('upgrade') ? await findUpgrades(run, machines) : []
     const isDue = (machine: Host) =>

@@ -77,8 +77,9 @@ const prepareRestart = async (run: Run, state: NodeState): Promise<Partial<Servi
   const needsPause = patroni.runsPostgres || (await readPatroniKeys(cluster, patroni.prefix)).isInitialized
   if (needsPause) await pausePatroni(run, patroni.prefix)
   const before = await readPatroniKeys(cluster, patroni.prefix)
-  // A node that has lost etcd has no key.
-  const needed = patroni.runsPostgres && !patroni.remembersPause ? patroni.name : undefined
+  // A node that has lost etcd has no key. Only a restart can bring such a replica back, although it stops that replica.
+  const needed =
+    patroni.runsPostgres && !patroni.remembersPause && !patroni.hasUpstream ? patroni.name : undefined
   return {
     blocked: () => needsPause && !options.dryRun && notPaused(cluster, patroni.prefix, needed),
     unavailable: () => waitFor(cluster, () => notBack(cluster, patroni, before), 60),

@@ -75,6 +75,18 @@ describe("Patroni's pause", () => {
     assert.deepEqual([exit, s.actions()], [5, []])
   })
 
+  test('needs no confirmation from a replica that has missed a new password', async () => {
+    const s = await siteAt()
+    s.turnOff('pg2')
+    s.newPassword()
+    await s.fails(ACCESS)
+    s.w.off.clear()
+    s.on('pg2').patroni.hangs = false
+    await s.run(ACCESS)
+    assert.deepEqual(s.patroni.state.outages, ['pg2 stops PostgreSQL'])
+    assert.deepEqual([s.patroni.leader(), await s.findings()], ['pg1', []])
+  })
+
   test("covers the revocation of Patroni's certificate", async () => {
     const s = await siteAt()
     s.revoke('pg')
@@ -126,6 +138,17 @@ describe('While members stop,', () => {
     const s = await withVersion('4.0.7')
     await s.run('18-reboot --limit etcd2,etcd3')
     assert.deepEqual(s.actions(STOP), ['txn', 'reboot', 'txn', 'txn', 'reboot', 'txn'])
+    assertUnharmed(s)
+  })
+
+  test('so does a resumed 18-reboot', async () => {
+    const s = await withVersion('4.0.7')
+    const command = '18-reboot --limit etcd2,etcd3'
+    s.w.onRequest((_, { text }) => void (text.includes('systemctl reboot') && s.w.killAfter(2)))
+    await s.kill(Number.POSITIVE_INFINITY, command)
+    s.w.onRequest(() => {})
+    await s.run(command)
+    assert.deepEqual(s.actions(STOP), ['txn', 'txn', 'reboot', 'txn'])
     assertUnharmed(s)
   })
 
