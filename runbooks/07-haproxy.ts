@@ -25,7 +25,7 @@
 //   server etcd1 10.0.0.11:2379 verifyhost etcd1
 //
 // Inventory defaults: `haproxy: { port: 2379, balance: roundrobin, timeoutSeconds: 3600 }`
-// docs/runbooks/07-haproxy.md has the complete files.
+// docs/runbooks/07-haproxy.md shows the result.
 
 import type { Host, Run, Service } from '../lib/index.ts'
 import { file, notice, osPackage, reachable, runbookCommand, running, sh, waitFor } from '../lib/index.ts'

@@ -23,7 +23,7 @@
 //
 // Inventory defaults: `backup: { schedule: hourly, keepHourly: 24, keepDaily: 7, directory: /var/backups/etcd }`
 // So each member keeps its newest 24 snapshots, and one for each of 7 earlier days. 09-restore.ts restores one.
-// docs/runbooks/08-backup.md has the complete files.
+// docs/runbooks/08-backup.md shows the result.
 
 import { dirname } from 'node:path'
 import type { Host, KernelFeatures, Run } from '../lib/index.ts'

@@ -37,17 +37,16 @@ add() { sed -i "/^    $1:\$/${2}" "$INVENTORY"; }
 lab_up docs-commands
 apply 00-preflight
 
-record 'On new hosts, with a mirror:' 01-install
+apply 01-install
 show_tree etcd1 'The binaries' /opt/etcd
 
-record 'On new hosts:' 02-unit
+apply 02-unit
 show etcd1 /etc/systemd/system/etcd.service etcd.service
 
 apply 03-datadir
 show_tree etcd1 'The directories' /var/lib/etcd
 
 apply 05-pki
-show_tree etcd1 'The files of a member' /etc/etcd/ssl
 show_output etcd1 'The server certificate' 'openssl x509 -in /etc/etcd/ssl/server/tls.crt -noout -issuer -subject -dates \
     -ext basicConstraints,keyUsage,extendedKeyUsage,subjectAltName'
 
@@ -63,8 +62,6 @@ show lb1 /etc/haproxy/haproxy.cfg haproxy.cfg
 
 apply 08-backup
 show etcd1 /etc/systemd/system/etcd-backup.timer etcd-backup.timer
-on etcd1 systemctl start etcd-backup.service
-show_tree etcd1 'The backups' "/var/backups/etcd/$LAB"
 
 add etcd 'a\      config: { quota-backend-bytes: 4294967296 }'
 record 'After a setting has changed:' 04-cluster

@@ -80,7 +80,7 @@ const pages = (books: Runbook[]): Map<string, string> =>
     books.map((book, at) => {
       const parts = [
         `# ${nameOf(book)}`,
-        '<!-- `npm run docs` generates this page, except for “What it does”. -->',
+        '<!-- Generated, except for “What it does”. -->',
         `${book.summary}.`,
         ['```', ...book.examples.map(example => example.replace(/^zx /, 'npx zx ')), '```'].join('\n'),
         '## What it does',

@@ -105,6 +105,6 @@ page_commands() {
 
 # commands_of_step NUMBER: of docs/production.md. It fails if the step has none.
 commands_of_step() {
-  awk -v step="$1" '/^\*\*[0-9]\. / { inside = $1 == "**" step "." } /^```$/ { code = 0 } inside && code; /^```sh/ { code = 1 }' \
+  awk -v step="$1" '/^##+ / { inside = $2 == step "." } /^```$/ { code = 0 } inside && code; /^```sh/ { code = 1 }' \
     "$ROOT/docs/production.md" | grep .
 }

@@ -65,7 +65,7 @@ test('the row for 8 GB is marked as extrapolated, and needs two measured sizes',
     sizingTable({ ...NOTHING, sizing: sizes.map(size) })
       .split('\n')
       .at(-1)
-  assert.equal(lastRow(1, 2), '| 8 GB, **extrapolated** | 8.0 GB | 16 GB | 9.0 GB | 245 s | 32 s |')
+  assert.equal(lastRow(1, 2), '| 8 GB, extrapolated | 8.0 GB | 16 GB | 9.0 GB | 245 s | 32 s |')
   assert.equal(lastRow(1), '| 1 GB | 1.0 GB | 2.0 GB | 2.0 GB | 35 s | 4 s |')
 })
 
