@@ -137,7 +137,9 @@ function firstSteps(cluster: Cluster) {
     reminderToBackUpPki(cluster),
     notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}`, {
       next: !recordedClients(cluster).length && [
-        'Each client needs a certificate. List the clients under access in the inventory, then run:',
+        cluster.access
+          ? 'Give the clients their certificates:'
+          : 'Each client needs a certificate. List the clients under access in the inventory, then run:',
         runbookCommand('13-client-access'),
       ],
     }),
