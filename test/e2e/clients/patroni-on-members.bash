@@ -1,4 +1,4 @@
-# PostgreSQL under Patroni on the lab's hosts etcd1 and etcd2, with a writer. etcd1 has the primary. Load after ways-in.bash.
+# PostgreSQL under Patroni on the lab's hosts etcd1 and etcd2, with a writer. etcd1 has the primary. Load after production.bash, or after ways-in.bash for an old setup.
 
 ROOT_PASSWORD=old-root-password
 
@@ -19,14 +19,21 @@ as_printed() (
   "$@"
 )
 
-start_patroni() {
-  local files
+install_patroni() {
+  local files number
   files=$(patroni files bookworm | tail -n 1)
-  old_certificate patroni ''
   for number in 1 2; do
     tar -c -C "$files" . | on etcd$number tar -x --keep-directory-symlink --skip-old-files -C /
     on etcd$number install /dev/stdin /usr/local/bin/patroni-node <"$ROOT/test/reliability/clients/patroni-node.sh"
     on etcd$number patroni-node set_up bookworm main "$NET.1$number" "$NET.11,$NET.12"
+  done
+}
+
+# With a certificate of the old CA.
+start_patroni() {
+  install_patroni
+  old_certificate patroni ''
+  for number in 1 2; do
     with_theirs give etcd$number /etc/patroni/tls ca.pem:ca.crt patroni.pem:patroni.crt patroni-key.pem:patroni.key
     with_theirs write etcd$number /etc/patroni/patroni.yml <<END
 namespace: /pg/
@@ -38,8 +45,15 @@ etcd3:
   key: /etc/patroni/tls/patroni.key
 END
     on etcd$number sh -ec 'chown -R postgres /etc/patroni
-      sed -i "1i[Unit]\nRequires=etcd.service\nAfter=etcd.service" /etc/systemd/system/patroni.service
-      systemctl daemon-reload && systemctl start patroni'
+      sed -i "1i[Unit]\nRequires=etcd.service\nAfter=etcd.service" /etc/systemd/system/patroni.service'
+  done
+  start_nodes
+}
+
+start_nodes() {
+  local node
+  for node in etcd1 etcd2; do
+    on $node sh -c 'systemctl daemon-reload && systemctl start patroni'
     eventually 120 shows_as_leader etcd1 'patronictl list'
   done
   eventually 120 on etcd1 patroni-node has_replica
