@@ -98,6 +98,7 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
   grep -q 'alert:' "$ROOT/test/lab/monitoring/$LAB/alerts.yml"
 }
 
+# bats test_tags=thorough
 @test "16-move adds a new machine to the cluster, and --back removes it" {
   listed=$(<"$INVENTORY") old=https://$(address etcd1):2379 cas=$ROOT/test/lab/pki/$LAB
   lab up --name "$LAB" --members 4

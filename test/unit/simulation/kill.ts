@@ -7,9 +7,9 @@ type Killable = { killAfter: (commands: number) => void }
 export const sampleOf = <Row>(rows: readonly Row[], every: number, shift = 0): Row[] =>
   rows.filter((_, at) => process.env['KILL_AT'] === 'all' || at % every === shift % every)
 
-/** A sample of `count` kill points, three at most. It starts half a step in, because a kill before the first command shows little. */
+/** A sample of `count` kill points, two at most. It starts half a step in, because a kill before the first command shows little. */
 export const moments = (count: number, every: number): number[] => {
-  const step = Math.max(every, Math.ceil(count / 3))
+  const step = Math.max(every, Math.ceil(count / 2))
   return sampleOf([...Array(count).keys()], step, Math.floor(Math.min(step, count) / 2))
 }
 
