@@ -10,7 +10,7 @@ export const QUOTA = 2e9
 /** The resource that starts etcd. */
 export const runningEtcd = running(paths.UNIT, sh`systemctl enable --now etcd.service`)
 
-const peerSchemeOn = ({ files }: Machine) =>
+export const peerSchemeOn = ({ files }: Machine) =>
   paths.settingsFiles.some(path => /listen.peer.urls\W+https/i.test(files.get(path)?.text ?? ''))
     ? 'https'
     : 'http'

@@ -1,4 +1,4 @@
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseOptions } from '../../../../lib/cli/options.ts'
 import { Problem } from '../../../../lib/errors/problem.ts'
@@ -40,6 +40,8 @@ const localFiles = () => {
     write(`${name}.hosts`, `${name}-host`)
   }
   write('copied', '')
+  mkdirSync(join(folder, 'downloads'))
+  write('downloads/etcd-v3.6.17-linux-amd64.tar.gz', '')
   const restic = `#!/bin/sh
 case " $* " in
   *' version '*) echo restic 0.14.0 ;;

@@ -5,6 +5,7 @@ import { sha256 } from '../../../../lib/resources/files.ts'
 import { memoize } from '../../../../lib/util/functions.ts'
 import type { HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { manifestAt } from '../../etcd/backup/fixture.ts'
+import { peerSchemeOn } from '../../simulation/etcd.ts'
 import { FILE_FUNCTIONS, type Machine, put, type ShellFunctions } from '../../simulation/machine.ts'
 
 // What the simulated machines need for all keys of the inventory, and how a test looks at them.
@@ -39,6 +40,7 @@ export const FUNCTIONS: ShellFunctions = {
   ),
   'systemctl start etcd-backup.service': takeBackup,
   'systemctl start etcd-backup-copy.service': m => write(m, '/var/lib/etcd-backup-copy/copied', manifest()),
+  peer_scheme: m => ({ stdout: peerSchemeOn(m) }),
   'etcdctl member update': (m, words) => {
     m.peerUrl = words.at(-1)!.replace('--peer-urls=', '')
   },

@@ -182,7 +182,7 @@ export const ROWS: Row[] = [
   }),
   row('install.url', 'https://mirror.example.com', NO_EFFECT),
   row('install.fallbackUrl', 'https://mirror.example.com', NO_EFFECT),
-  row('install.archives', 'downloads', NO_EFFECT),
+  row('install.archives', 'downloads', { also: { 'install.from': 'push' }, ...NO_EFFECT }),
   row('install.directory', '/srv/etcd', {
     given: NFTABLES,
     adds: /ExecStart=.srv.etcd.3/,
