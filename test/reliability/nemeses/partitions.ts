@@ -98,6 +98,8 @@ export const partitions: Nemesis[] = [
     exits: [1, 5],
     says: [/etcd\d/],
     gapMs: 5000,
+    // A member that is cut off from the leader cannot join, so its restart and its rollback both time out.
+    withinMs: 600_000,
   },
   {
     id: 'N13',

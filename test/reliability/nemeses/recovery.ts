@@ -76,7 +76,8 @@ export const recovery: Nemesis[] = [
     title: 'A joining member cannot reach its peers',
     run: REJOIN,
     prepare: testbed => lose(testbed, 'snap/db'),
-    // At the first change, because 00-preflight refuses a port that is already blocked.
+    // Before the removal of the old member, the run refuses a blocked port.
+    when: event => event.event === 'mutation' && event.step.endsWith('as a learner'),
     inject: async testbed => {
       for (const rule of BLOCKED) await testbed.network(LOST, 'iptables', '-I', ...rule)
     },
