@@ -11,8 +11,8 @@ const SPOILT: [host: string, item: string, command: string][] = [
 ]
 
 /** The items that `status` reports, as `HOST ITEM`. */
-const told = async (fixture: Fixture): Promise<string[]> => {
-  const { events } = expectExit(await fixture.run('status'), 0)
+const told = async (fixture: Fixture, exit = 0): Promise<string[]> => {
+  const { events } = expectExit(await fixture.run('status'), exit)
   return events.flatMap(event =>
     event.event === 'status'
       ? event.findings.flatMap(({ kind, host }) =>
@@ -48,7 +48,7 @@ const spoilt = (fixture: Fixture): Case => ({
     for (const [host, , command] of SPOILT) await asRoot(fixture.lab, host, 'sh', '-c', command)
     try {
       expect(
-        await told(fixture),
+        await told(fixture, 1),
         SPOILT.map(([host, item]) => `${host} ${item}`),
       )
     } finally {

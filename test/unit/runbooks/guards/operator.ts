@@ -79,7 +79,7 @@ export const operatorOf = (w: World, inventory?: ClusterSpec): Site => {
       delete w.answers[`${message.split(' ').at(-1)} output broken_tools`]
       return 'switch to GNU coreutils'
     }
-    const [edit, version] = /^set etcd.version to ([\d.]+) /.exec(advice) ?? []
+    const [edit, version] = /^(?:To keep this version, )?set etcd.version to ([\d.]+) /.exec(advice) ?? []
     if (version) {
       w.demo.etcd.version = version
       return edit
