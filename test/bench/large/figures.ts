@@ -103,8 +103,7 @@ export const sizingTable = ({ sizing = [] }: Results): string => {
   const extrapolated = (key: keyof Sizing) =>
     largest[key] + (LIMIT_GB - largest.gb) * Math.max(0, slope(sizing.map(size => [size.gb, size[key]])))
   const rows = sizing.map(size => row(`${size.gb} GB`, key => size[key]))
-  if (sizing.length > 1 && largest.gb < LIMIT_GB)
-    rows.push(row(`${LIMIT_GB} GB, extrapolated`, extrapolated))
+  if (sizing.length > 1 && largest.gb < LIMIT_GB) rows.push(row(`${LIMIT_GB} GB, extrapolated`, extrapolated))
   return markdownTable(
     ['database', 'data directory', 'extra disk space', 'memory', 'restore time', 'outage in a restore'],
     rows,

@@ -77,7 +77,7 @@ export const recovery: Nemesis[] = [
     run: REJOIN,
     prepare: testbed => lose(testbed, 'snap/db'),
     // Before the removal of the old member, the run refuses a blocked port.
-    when: event => event.event === 'mutation' && event.step.endsWith('as a learner'),
+    when: event => event.event === 'mutation' && event.phase === 'end' && event.step.endsWith('as a learner'),
     inject: async testbed => {
       for (const rule of BLOCKED) await testbed.network(LOST, 'iptables', '-I', ...rule)
     },
