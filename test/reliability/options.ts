@@ -10,7 +10,6 @@ npm run reliability -- --only N2          repeat the cases with this word in the
 npm run reliability -- --all-boundaries   kill at every boundary on lab hosts too (about a day)
 npm run reliability -- --quick            run a sample without a lab, and save nothing
 npm run reliability -- --seed 42          repeat the random choices of an earlier run
-npm run reliability -- --jobs 4           use this many labs at the same time (default: half the cores, plus one)
 KEEP_LAB=1 npm run reliability -- …       keep the labs for debugging
 
 Each result goes to test/reliability/results.json and test/reliability/README.md immediately.`
@@ -20,14 +19,13 @@ export const optionsOf = (
   args: readonly string[],
   random: number,
   load: () => Results | undefined,
-): { options: Options; saved?: Results; jobs?: number } | 'help' => {
+): { options: Options; saved?: Results } | 'help' => {
   const given = parseOptions('reliability', args, {
     quick: FLAG,
     resume: FLAG,
     'all-boundaries': FLAG,
     only: LIST,
     seed: VALUE,
-    jobs: VALUE,
   })
   if (given === 'help') return given
   const { quick = false, resume = false, only = [] } = given
@@ -38,10 +36,8 @@ export const optionsOf = (
   } = given
   const next = 'npm run reliability -- --help'
   if (!/^\d{1,15}$/.test(seed)) throw usage(`--seed takes a whole number, not ${seed}`)
-  if (given.jobs && !/^[1-9]\d?$/.test(given.jobs)) throw usage(`--jobs takes 1 to 99, not ${given.jobs}`)
   if (resume && !saved) throw usage('There is no run to resume', { next })
   if (saved && saved.allBoundaries !== allBoundaries)
     throw usage('--all-boundaries cannot continue a run that started without it', { next })
-  const options = { quick, resume, allBoundaries, only, seed: Number(seed) }
-  return { options, saved, ...(given.jobs && { jobs: Number(given.jobs) }) }
+  return { options: { quick, resume, allBoundaries, only, seed: Number(seed) }, saved }
 }

@@ -16,7 +16,7 @@ import { planOf, type Round, runLane } from './suite.ts'
 // `npm run reliability`: crashes, cuts, faults and bad input on labs of real hosts, under load.
 
 useCleanEnvironment()
-const { options, saved, jobs } = asked(HELP, () =>
+const { options, saved } = asked(HELP, () =>
   optionsOf(wordsAfter(import.meta.url), Math.floor(Math.random() * 1_000_000), loadResults),
 )
 const started = performance.now()
@@ -51,7 +51,7 @@ whenEnded(() => {
   round.isInterrupted = true
   return takeDown()
 })
-const turn = limiter(jobs ?? Math.floor(availableParallelism() / 2) + 1)
+const turn = limiter(Math.floor(availableParallelism() / 2) + 1)
 for (const lanes of chosen) await Promise.all(lanes.map(lane => turn(() => runLane(lane, round))))
 
 const cases = [...kept.values()]

@@ -98,15 +98,8 @@ test('only --resume and --only continue the saved results, with their seed', () 
   assert.deepEqual(of(), { options: PLAIN, saved: undefined })
   assert.deepEqual(of('--resume'), { options: { ...PLAIN, resume: true, seed: 4 }, saved })
   assert.deepEqual(of('--only', 'N2'), { options: { ...PLAIN, only: ['N2'], seed: 4 }, saved })
-  assert.deepEqual(of('--jobs', '4'), { options: PLAIN, saved: undefined, jobs: 4 })
   assert.equal(of('--help'), 'help')
-  for (const wrong of [
-    ['--fast'],
-    ['--seed', 'x'],
-    ['--seed'],
-    ['--jobs', '0'],
-    ['--resume', '--all-boundaries'],
-  ])
+  for (const wrong of [['--fast'], ['--seed', 'x'], ['--seed'], ['--resume', '--all-boundaries']])
     assert.throws(() => of(...wrong), { exit: 2 })
   assert.throws(() => optionsOf(['--resume'], 9, () => undefined), { exit: 2 })
 })
