@@ -200,6 +200,17 @@ describe('A delivery skips a node, and names it:', () => {
     assert.ok(!reads.includes(`text ${PATRONI_FILE}`))
   })
 
+  test("but not an address that a member's DNS name leads to", async () => {
+    const s = await siteAt()
+    editSettings(s, text => text.replace(/hosts: .*/, 'hosts: 10.0.7.1:2379'))
+    const edit = { 'members.etcd1': { address: '10.0.0.11', addresses: ['db.example.com'] } }
+    s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1', 'db.example.com': '10.0.7.2' }
+    assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
+    s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1', 'db.example.com': '10.0.7.1' }
+    await s.run(ACCESS, edit)
+    assert.doesNotMatch(s.textOn('pg2', PATRONI_FILE)!, /10\.0\.7\.1/)
+  })
+
   test('but not a name that leads to a member', async () => {
     const s = await siteAt()
     editSettings(s, text => text.replace(/hosts: .*/, 'hosts: etcd1:2379'))

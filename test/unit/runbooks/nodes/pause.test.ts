@@ -87,6 +87,14 @@ describe("Patroni's pause", () => {
     assert.deepEqual([s.patroni.leader(), await s.findings()], ['pg1', []])
   })
 
+  test('but does need it from a primary that has lost etcd', async () => {
+    const s = await outdated()
+    s.patroni.crash(s.on('pg1'))
+    s.patroni.set('config', OPERATORS_PAUSE)
+    assert.match((await s.fails(ACCESS)).text, /has not confirmed its pause on pg1/)
+    assert.doesNotMatch(s.actions().join(), /pg1 restart/)
+  })
+
   test("covers the revocation of Patroni's certificate", async () => {
     const s = await siteAt()
     s.revoke('pg')
