@@ -11,7 +11,7 @@ const SPOILT: [host: string, item: string, command: string][] = [
 ]
 
 /** The items that `status` reports, as `HOST ITEM`. */
-const told = async (fixture: Fixture, exit = 0): Promise<string[]> => {
+const reportedItems = async (fixture: Fixture, exit = 0): Promise<string[]> => {
   const { events } = expectExit(await fixture.run('status'), exit)
   return events.flatMap(event =>
     event.event === 'status'
@@ -24,7 +24,9 @@ const told = async (fixture: Fixture, exit = 0): Promise<string[]> => {
 
 const expect = (found: string[], expected: string[]): void => {
   if (found.sort().join() !== expected.sort().join())
-    throw new Error(`told: ${found.join(', ') || 'nothing'}; expected: ${expected.join(', ') || 'nothing'}`)
+    throw new Error(
+      `reported: ${found.join(', ') || 'nothing'}; expected: ${expected.join(', ') || 'nothing'}`,
+    )
 }
 
 /** Tests the CIS checks on new hosts and on weakened hosts. */
@@ -35,7 +37,7 @@ const atRest = (fixture: Fixture): Case => ({
   id: 'S8',
   title: 'A new cluster passes the CIS benchmark items for etcd',
   run: async () => {
-    expect(await told(fixture), [])
+    expect(await reportedItems(fixture), [])
     return undefined
   },
 })
@@ -48,13 +50,13 @@ const spoilt = (fixture: Fixture): Case => ({
     for (const [host, , command] of SPOILT) await asRoot(fixture.lab, host, 'sh', '-c', command)
     try {
       expect(
-        await told(fixture, 1),
+        await reportedItems(fixture, 1),
         SPOILT.map(([host, item]) => `${host} ${item}`),
       )
     } finally {
       expectExit(await fixture.run('all', ['--yes']), 0)
     }
-    expect(await told(fixture), [])
+    expect(await reportedItems(fixture), [])
     return undefined
   },
 })
