@@ -10,22 +10,32 @@ import { findPatroni, memberToSearch } from '../../etcd/clients/search.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 
+/** The prefixes of the Patroni clusters that use these folders, and can demote PostgreSQL. */
+async function prefixesOf({ cluster }: Run, folders: ClientFolder[]) {
+  const ofPatroni = folders.filter(folder => folder.program === 'patroni' && hasNodes(folder))
+  const member = ofPatroni.length > 0 && (await memberToSearch(await inspect(cluster)))
+  if (!member) return []
+  return (await findPatroni(member)).clusters
+    .filter(canDemote)
+    .map(({ prefix }) => prefix)
+    .filter(prefix => ofPatroni.some(({ access }) => leadsTo(access, 'patroni', prefix)))
+}
+
 /** Pauses the Patroni clusters of these folders, which lose etcd until their delivery. */
 export async function pauseUntilDelivery(run: Run, folders: ClientFolder[]): Promise<void> {
-  const ofPatroni = folders.filter(folder => folder.program === 'patroni' && hasNodes(folder))
-  const member = ofPatroni.length > 0 && (await memberToSearch(await inspect(run.cluster)))
-  if (!member) return
-  for (const { prefix } of (await findPatroni(member)).clusters.filter(canDemote))
-    if (ofPatroni.some(({ access }) => leadsTo(access, 'patroni', prefix))) await pausePatroni(run, prefix)
+  for (const prefix of await prefixesOf(run, folders)) await pausePatroni(run, prefix)
 }
 
 /** For an urgent change, which a pause that fails must not delay. `change` starts a sentence. */
-export const tryToPause = (run: Run, folders: ClientFolder[], change: string): Promise<unknown> =>
-  pauseUntilDelivery(run, folders).catch(error => {
+export async function tryToPause(run: Run, folders: ClientFolder[], change: string): Promise<void> {
+  const warn = async (error: unknown) => {
     const { exit, message } = toProblem(error)
     if (exit === EXIT.interrupted) throw error
-    return run.report(warning(`${message}. ${change} can demote PostgreSQL`))
-  })
+    await run.report(warning(`${message}. ${change} can demote PostgreSQL`))
+  }
+  for (const prefix of (await prefixesOf(run, folders).catch(warn)) ?? [])
+    await pausePatroni(run, prefix).catch(warn)
+}
 
 export async function pauseForRevocation(run: Run, serials: string[]): Promise<void> {
   const isRevoked = (folder: ClientFolder) =>

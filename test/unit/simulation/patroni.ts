@@ -43,6 +43,8 @@ export const simulatePatroni = (machines: () => Iterable<Machine>, accepts = (_:
   const state = {
     /** By their name below `PREFIX`. */
     keys: new Map<string, Key>(),
+    /** The keys of other Patroni clusters, by their whole name. Only a search finds them. */
+    otherKeys: {} as Record<string, unknown>,
     counter: 10,
     version: '4.1.1',
     /** What clients of PostgreSQL would notice, such as `pg1 demotes`. */
@@ -174,13 +176,13 @@ postgresql:
       return keys.flatMap(({ name }) => (name.includes('paused-by') ? name : [])).join('\n')
     if (script.includes('get --prefix'))
       return JSON.stringify({
-        kvs: keys.map(({ name, value, revision, lease }) => ({
+        kvs: (script.includes(PREFIX) ? keys : []).map(({ name, value, revision, lease }) => ({
           ...{ key: btoa(name), value: btoa(value) },
           ...{ mod_revision: revision, lease },
         })),
       })
     const values = keys.map(({ name, value }) => [name, attempt(() => JSON.parse(value)) ?? value])
-    return patroniAnswer(Object.fromEntries(values), script)
+    return patroniAnswer({ ...state.otherKeys, ...Object.fromEntries(values) }, script)
   }
 
   /** The machine of a replica is off. Its key has expired. */

@@ -79,7 +79,7 @@ const prepareRestart = async (run: Run, state: NodeState): Promise<Partial<Servi
   const before = await readPatroniKeys(cluster, patroni.prefix)
   // A node that has lost etcd has no key. Only a restart can bring such a replica back, although it stops that replica.
   const needed =
-    patroni.runsPostgres && !patroni.remembersPause && !patroni.hasUpstream ? patroni.name : undefined
+    patroni.runsPostgres && !patroni.remembersPause && !patroni.upstream ? patroni.name : undefined
   return {
     blocked: () => needsPause && !options.dryRun && notPaused(cluster, patroni.prefix, needed),
     unavailable: () => waitFor(cluster, () => notBack(cluster, patroni, before), 60),

@@ -43,6 +43,8 @@ export type PatroniNode = {
   remembersPause: boolean
   /** Whether PostgreSQL is set up to stream from another node. A primary that has lost etcd is not. */
   hasUpstream: boolean
+  /** The address of that node. Undefined if it cannot be read, although `hasUpstream` is then true. */
+  upstream?: string | undefined
 }
 
 /** What a client needs on one node. */

@@ -95,6 +95,25 @@ describe("Patroni's pause", () => {
     assert.doesNotMatch(s.actions().join(), /pg1 restart/)
   })
 
+  test('and from a node whose role cannot be read', async () => {
+    const s = await outdated()
+    s.patroni.crash(s.on('pg1'))
+    s.patroni.set('config', OPERATORS_PAUSE)
+    s.w.failReads((_, script) => script.includes('upstream_of'))
+    assert.match((await s.fails(ACCESS)).text, /has not confirmed its pause on pg1/)
+    assert.doesNotMatch(s.actions().join(), /pg1 restart/)
+  })
+
+  test('covers a revocation although another Patroni cluster cannot be paused', async () => {
+    const s = await siteAt()
+    for (const key of ['initialize', 'config', 'members/pg9'])
+      s.patroni.state.otherKeys[`/service/a/${key}`] = {}
+    s.revoke('pg')
+    await s.run(ACCESS)
+    assert.deepEqual(s.actions(/(?<=^etcd1: )close_connections/).slice(0, 2), ['txn', 'close_connections'])
+    assertUnharmed(s)
+  })
+
   test("covers the revocation of Patroni's certificate", async () => {
     const s = await siteAt()
     s.revoke('pg')
