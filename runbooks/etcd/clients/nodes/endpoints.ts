@@ -51,18 +51,19 @@ export const usesOtherEtcd = async (
   const listed = state.lists.flatMap(({ members }) =>
     members.flatMap(({ clientUrls }) => clientUrls.map(hostIn)),
   )
-  // The names of the hosts do not count: in a drill, they can lead to production.
+  // The names of the hosts do not count: in a drill, they can lead to production. So can the other names in `addresses`.
+  const inUse = [...hostsOf(state).flatMap(({ address, peerAddress }) => [address, peerAddress]), ...listed]
   const own = new Set([
-    ...hostsOf(state).flatMap(({ address, peerAddress, addresses }) => [address, peerAddress, ...addresses]),
+    ...inUse,
+    ...hostsOf(state).flatMap(({ addresses }) => addresses),
     ...(state.virtualAddress ? [state.virtualAddress.address] : []),
-    ...listed,
   ])
   const endpoints = parseEndpoints(node, entries)
   if (endpoints.some(({ host }) => own.has(host))) return
 
   const open = await openAddresses(node, endpoints)
   if (!open.length || open.some(address => own.has(address))) return
-  const dnsNames = [...own].flatMap(host => (isIP(host) ? [] : { host, port: endpoints[0]!.port }))
+  const dnsNames = [...new Set(inUse)].flatMap(host => (isIP(host) ? [] : { host, port: endpoints[0]!.port }))
   if ((await openAddresses(node, dnsNames)).some(address => isIP(address) && open.includes(address))) return
   return refused(`${user} on ${node.name} uses another etcd, which still answers`, {
     because: `none of its endpoints is a host of ${state.name}. With new endpoints, the client would lose its keys`,

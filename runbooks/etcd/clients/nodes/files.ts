@@ -33,7 +33,7 @@ export const folderText = ({ plannedFolders }: ClusterSpec, folder: ClientFolder
 /** Undefined if the file does not exist. @throws Problem if the path has something else */
 export const readSmallFile = async (node: Host, path: string): Promise<string | undefined> => {
   // Preflight refuses such a member, but does not visit the other nodes.
-  if (node.sudoLogs?.output) throw secretWouldBeLogged(node, protectOutput(node))
+  if (node.sudoLogs?.input || node.sudoLogs?.output) throw secretWouldBeLogged(node, protectOutput(node))
   const found = await node.file(path)
   if (found && (found.type !== 'file' || !(found.size <= MAX_BYTES)))
     throw unknownLayout(`${path} is not a regular file of at most ${MAX_BYTES} bytes`)

@@ -200,14 +200,33 @@ describe('A delivery skips a node, and names it:', () => {
     assert.ok(!reads.includes(`text ${PATRONI_FILE}`))
   })
 
-  test("but not an address that a member's DNS name leads to", async () => {
+  test("sudo's log of the input, before the node loses its password", async t => {
+    const s = await siteAt()
+    s.sudoLogs.input = true
+    t.after(() => Object.assign(s.sudoLogs, { input: false }))
+    assert.match((await s.findings()).join('\n'), /node-undeliverable: .*sudo.*pg1/)
+  })
+
+  test('another etcd to which a name in the certificates leads, as in a drill', async () => {
     const s = await siteAt()
     editSettings(s, text => text.replace(/hosts: .*/, 'hosts: 10.0.7.1:2379'))
     const edit = { 'members.etcd1': { address: '10.0.0.11', addresses: ['db.example.com'] } }
-    s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1', 'db.example.com': '10.0.7.2' }
-    assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
     s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1', 'db.example.com': '10.0.7.1' }
-    await s.run(ACCESS, edit)
+    assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
+  })
+
+  test('but not an address to which the URL of a member leads', async () => {
+    const s = await siteAt()
+    editSettings(s, text => text.replace(/hosts: .*/, 'hosts: 10.0.7.1:2379'))
+    s.w.forge((_, __, honest) =>
+      typeof honest === 'string'
+        ? honest.replace(/(?<="clientURLs":\[)(?="https:..10.0.0.11)/g, '"https://db.example.com:2379",')
+        : honest,
+    )
+    s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1', 'db.example.com': '10.0.7.2' }
+    assert.match((await s.fails(ACCESS)).text, /uses another etcd/)
+    s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1', 'db.example.com': '10.0.7.1' }
+    await s.run(ACCESS)
     assert.doesNotMatch(s.textOn('pg2', PATRONI_FILE)!, /10\.0\.7\.1/)
   })
 
