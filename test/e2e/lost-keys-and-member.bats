@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# “Replace lost CA keys” in docs/certificates.md, if a member has also lost its disk.
+# “Replace lost CA keys” in docs/certificates.md, if a member has also lost its machine.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -20,9 +20,12 @@ teardown_file() { lab_down; }
   run -5 runbook 12-rotate-certificates --ca --finish --yes
   [[ $output == *'etcd3 is down'* && ! -e $pki/client-ca.crt ]]
 
+  rm -r "$pki"
+  fault kill etcd3
   id=$(on etcd1 /opt/etcd/bin/etcdctls member list | awk -F ', ' '$3 == "etcd3" { print $1 }')
   on etcd1 /opt/etcd/bin/etcdctls member remove "$id"
   sed -i 's/^      etcd3:/#&/' "$INVENTORY"
+  runbook 05-pki --accept-record --yes
   runbook 12-rotate-certificates --ca --finish --yes --allow-downtime
 
   sed -i 's/^#\(      etcd4:\)/\1/' "$INVENTORY"
