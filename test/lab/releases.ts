@@ -23,12 +23,14 @@ export type Release = { version: string; architecture: string; file: string; sha
 /** Debian's and etcd's names for the architecture are the same. */
 export const architecture = async (): Promise<string> => (await $`dpkg --print-architecture`).stdout.trim()
 
+/** The version in ETCD_RUNBOOKS_ETCD, or else Debian 13's. */
+export const labVersion = (): string => process.env['ETCD_RUNBOOKS_ETCD'] || DEFAULT
+
 /**
  * The archive of an etcd version, from test/lab/mirror, Debian or conda-forge.
- * The default is the version in ETCD_RUNBOOKS_ETCD, or else Debian 13's.
  * @throws Problem exit 2
  */
-export const release = async (version = process.env['ETCD_RUNBOOKS_ETCD'] || DEFAULT): Promise<Release> => {
+export const release = async (version = labVersion()): Promise<Release> => {
   const arch = await architecture()
   const official = `${OFFICIAL}/${archiveName(version, arch)}`
   if (existsSync(official)) return describe(version, arch, official)

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { newestPatch } from '../../lab/releases.ts'
+import { MINOR_VERSIONS, minor, minorNumber } from '../../../runbooks/etcd/inventory/releases.ts'
+import { labVersion, newestPatch } from '../../lab/releases.ts'
 import { outputOf, runToEnd, WAIT } from '../run.ts'
 import { putMegabytes, shell } from '../testbed.ts'
 import type { Program } from './client.ts'
@@ -18,12 +19,20 @@ export type Operation = {
   run: (operator: Operator) => Promise<unknown>
 }
 
-const secondUpgrade: Operation = {
-  id: 'second upgrade',
-  title: '`10-upgrade`: to etcd 3.6, with authentication on',
-  isPrerequisite: true,
-  run: ({ setVersion, apply }) => setVersion().then(() => apply('10-upgrade')),
-}
+/** From 3.5 to the version of the labs, one minor version at a time. */
+const laterUpgrades = Object.keys(MINOR_VERSIONS)
+  .filter(line => minorNumber(line) > 5 && minorNumber(line) <= minorNumber(labVersion()))
+  .map(
+    (line): Operation => ({
+      id: `upgrade to ${line}`,
+      title: `\`10-upgrade\`: to etcd ${line}, with authentication on`,
+      isPrerequisite: true,
+      run: async ({ setVersion, apply }) => {
+        await setVersion(line === minor(labVersion()) ? labVersion() : await newestPatch(`${line}.0`))
+        await apply('10-upgrade')
+      },
+    }),
+  )
 
 /** In the order of a cluster's life. It starts with etcd 3.4, and with authentication off. */
 export const OPERATIONS: Operation[] = [
@@ -56,7 +65,7 @@ export const OPERATIONS: Operation[] = [
         .then(setVersion)
         .then(() => apply('all')),
   },
-  ...(process.env['ETCD_RUNBOOKS_ETCD']?.startsWith('3.6.') ? [secondUpgrade] : []),
+  ...laterUpgrades,
   {
     id: 'roll',
     title: '`04-cluster`: a rolling restart',

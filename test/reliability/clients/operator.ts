@@ -89,8 +89,7 @@ export const operatorOf = (testbed: Testbed, clients: Started[]) => {
     writeFileSync(lab.inventory, text.replace(pattern, replacement))
   }
 
-  /** The default is the version of the labs. */
-  const setVersion = async (wanted?: string) => {
+  const setVersion = async (wanted: string) => {
     const { version, architecture, sha256 } = await release(wanted)
     await publish(existing(lab.name))
     edit(/version: .*(\s+)sha256: .*/, `version: ${version}$1sha256: { ${architecture}: ${sha256} }`)

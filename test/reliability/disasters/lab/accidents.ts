@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { minorNumber } from '../../../../runbooks/etcd/inventory/releases.ts'
+import { labVersion } from '../../../lab/releases.ts'
 import { sample } from '../../random.ts'
 import { mustRun, outputOf, runToEnd } from '../../run.ts'
 import { putMegabytes, shell, type Testbed } from '../../testbed.ts'
@@ -155,7 +157,8 @@ export const outages: Disaster[] = [
     id: 'corruption alarm',
     title: 'The periodic corruption check raises an alarm',
     prepare: async testbed => {
-      await configure(testbed, 'experimental-corrupt-check-time: 3000000000')
+      const prefix = minorNumber(labVersion()) < 6 ? 'experimental-' : ''
+      await configure(testbed, `${prefix}corrupt-check-time: 3000000000`)
       await makeEtcd1Leader(testbed)
     },
     faults: { etcd3: changedValue },
