@@ -20,13 +20,15 @@ export const simulatedDisasters: Lane = {
           title: `Follow the advice after ${disasters} random disasters`,
           run: async () => {
             const counts: number[] = []
+            const failures: string[] = []
             for (let seed = suite.seed; seed < suite.seed + disasters; seed++) {
               const disaster = randomDisaster(seed, accidents)
-              const commands = await recover(disaster).catch(error => {
-                throw new Error(`--seed ${seed}, ${titleOf(disaster)}: ${error.message}`)
-              })
-              counts.push(commands.length)
+              await recover(disaster).then(
+                commands => counts.push(commands.length),
+                error => failures.push(`--seed ${seed}, ${titleOf(disaster)}: ${error.message}`),
+              )
             }
+            if (failures.length) throw new Error(`${failures.length} failed. ${failures.join('\n')}`)
             const mean = counts.reduce((sum, count) => sum + count) / disasters
             return {
               note: `all recovered, with ${mean.toFixed(1)} commands on average and ${Math.max(...counts)} at most`,
