@@ -132,6 +132,7 @@ END
   blocked etcd4 etcd5 2379
 }
 
+# bats test_tags=thorough
 @test "18-reboot reboots a member, which serves again" {
   old=$(on etcd2 cat /proc/sys/kernel/random/boot_id)
   run -0 runbook 18-reboot --yes --limit etcd2
@@ -164,6 +165,7 @@ END
   [ "$(ctl etcd1 get /since --print-value-only)" = yes ]
 }
 
+# bats test_tags=thorough
 @test "09-restore --from-survivor keeps a key that no backup has, after two members have lost their data" {
   ctl etcd1 put /newest yes
   for member in etcd2 etcd5; do on "$member" sh -c "systemctl stop etcd && rm -r /var/lib/etcd/$member.etcd"; done

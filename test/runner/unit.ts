@@ -1,5 +1,6 @@
 import asyncHooks, { type AsyncHook, AsyncLocalStorage } from 'node:async_hooks'
-import { mkdirSync, rmSync } from 'node:fs'
+import fs, { mkdirSync, rmSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join, resolve } from 'node:path'
 import fc from 'fast-check'
 import { MISSING_PKI } from '../unit/simulation/missing-pki.ts'
@@ -9,6 +10,10 @@ import { MISSING_PKI } from '../unit/simulation/missing-pki.ts'
 
 // Each property starts from this seed, so its cases do not depend on the files that ran before.
 fc.configureGlobal({ seed: 1 })
+
+// No unit test cuts the power, and thousands of syncs also slow down the labs on the same disk.
+fs.fsyncSync = () => {}
+syncBuiltinESMExports()
 
 const { emitWarning } = process
 process.emitWarning = (warning, ...rest) => {
