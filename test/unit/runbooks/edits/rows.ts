@@ -204,12 +204,12 @@ export const ROWS: Row[] = [
   }),
   row('pki.caDays', 1000, NO_EFFECT),
   row('pki.leafDays', 90, NO_EFFECT),
-  row('pki.from', 'certs', { names: /12-rotate-certificates|docs\/certificates/ }),
+  row('pki.from', 'certs', { names: /12-rotate-certificates|docs\/own-certificates/ }),
   ...['clientCa', 'peerCa'].flatMap(ca =>
     Object.entries(ownCa('ca')).map(([key, value]) =>
       row(`pki.${ca}.${key}`, value, {
         also: { [`pki.${ca}`]: ownCa('ca') },
-        names: /12-rotate-certificates|docs\/certificates/,
+        names: /12-rotate-certificates|docs\/own-certificates/,
       }),
     ),
   ),
