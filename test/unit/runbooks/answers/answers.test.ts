@@ -51,6 +51,8 @@ const isAllowed = ({ host, query }: Read, { kind, text, host: target = host }: L
     (kind === 'local content' && text.startsWith('clusters:'))
   if (isImport && /^output (describe_process|readlink -f)/.test(query)) return true
   if (kind === 'crash' || target !== host) return false
+  // A host's record of certificates keeps its unknown lines.
+  if (kind === 'upload' && /^text .*serials$/.test(query)) return true
   // The marker of 17-adopt has the paths of its command.
   const isMarker = kind === 'upload' && text.includes('"again":"17-adopt.ts"')
   if (!isMarker && (kind === 'upload' || kind === 'local content')) return COPIED.test(query)
