@@ -19,6 +19,15 @@ const V8_FLAGS = [
   ...(process.version.startsWith('v20.') ? ['--interrupt-budget=600000'] : []),
 ]
 
+/** The start of the command that runs unit.ts. */
+export const NODE = [
+  process.execPath,
+  ...V8_FLAGS,
+  '--enable-source-maps',
+  '--import',
+  './test/runner/strip-types.js',
+]
+
 const testFiles = (path: string): string[] =>
   (statSync(path).isFile() ? [''] : readdirSync(path, { recursive: true }))
     .map(name => relative(ROOT, resolve(path, String(name))))
@@ -44,7 +53,7 @@ export const runUnitTests = async ({
     Array.from({ length: processes }, async (_, index) => {
       const report = join(folder, `${index}.xml`)
       const { exitCode, stdout, stderr } =
-        await run`timeout ${timeoutSeconds} ${process.execPath} ${V8_FLAGS} --enable-source-maps --import ./test/runner/strip-types.js --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${files}`
+        await run`timeout ${timeoutSeconds} ${NODE} --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${files}`
       const failures = unitFailures(stdout, exitCode === 124 ? timeoutSeconds : undefined)
       if (exitCode !== 0 && !failures.length) failures.push(`Exit code ${exitCode}: ${stderr.slice(-1000)}`)
       const xml = textOf(report)

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { $ } from 'zx'
 import { ROOT } from '../../lab/paths.ts'
+import { NODE } from '../../runner/unit-tests.ts'
 import type { Lane, Outcome } from '../case.ts'
 
 const FOLDER = 'test/unit'
@@ -16,7 +17,7 @@ const runInFull = async (file: string): Promise<Outcome> => {
   const env = { ...process.env, KILL_AT: 'all', COUNT_KILLS: '1' }
   const run = $({ cwd: ROOT, env, nothrow: true, quiet: true })
   const { ok, stdout, stderr } =
-    await run`timeout 3h node --import tsx --test-reporter=spec ${FOLDER}/${file}`
+    await run`timeout 3h ${NODE} --test-reporter=spec test/runner/unit.ts ${FOLDER}/${file}`
   const kills = /^kills: (\d+)$/m.exec(stdout)?.[1]
   if (ok && kills) return { ok, count: Number(kills), note: `${kills} kills` }
   const failures = stdout.split('failing tests:')[1] ?? `${stdout}${stderr}`.slice(-2000)
