@@ -51,7 +51,8 @@ export const usesOtherEtcd = async (
   const listed = state.lists.flatMap(({ members }) =>
     members.flatMap(({ clientUrls }) => clientUrls.map(hostIn)),
   )
-  // The names of the hosts do not count: in a drill, they can lead to production. So can the other names in `addresses`.
+  // The names of the hosts do not count: in a drill, they can lead to production.
+  // So can a DNS name in `addresses`. It counts only if an endpoint has that name, and is never resolved.
   const inUse = [...hostsOf(state).flatMap(({ address, peerAddress }) => [address, peerAddress]), ...listed]
   const own = new Set([
     ...inUse,
