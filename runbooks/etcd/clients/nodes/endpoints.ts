@@ -51,23 +51,25 @@ export const usesOtherEtcd = async (
   const listed = state.lists.flatMap(({ members }) =>
     members.flatMap(({ clientUrls }) => clientUrls.map(hostIn)),
   )
-  // The names of the hosts do not count: in a drill, they can lead to production.
-  // So can a DNS name in `addresses`. It counts only if an endpoint has that name, and is never resolved.
-  const inUse = [...hostsOf(state).flatMap(({ address, peerAddress }) => [address, peerAddress]), ...listed]
+  // The names of the hosts do not count, also not those in `addresses`: in a drill, they can lead to production.
   const own = new Set([
-    ...inUse,
-    ...hostsOf(state).flatMap(({ addresses }) => addresses),
+    ...hostsOf(state).flatMap(({ address, peerAddress }) => [address, peerAddress]),
+    ...hostsOf(state).flatMap(({ addresses }) => addresses.filter(address => isIP(address))),
     ...(state.virtualAddress ? [state.virtualAddress.address] : []),
+    ...listed,
   ])
   const endpoints = parseEndpoints(node, entries)
   if (endpoints.some(({ host }) => own.has(host))) return
 
   const open = await openAddresses(node, endpoints)
   if (!open.length || open.some(address => own.has(address))) return
-  const dnsNames = [...new Set(inUse)].flatMap(host => (isIP(host) ? [] : { host, port: endpoints[0]!.port }))
+  const dnsNames = [...own].flatMap(host => (isIP(host) ? [] : { host, port: endpoints[0]!.port }))
   if ((await openAddresses(node, dnsNames)).some(address => isIP(address) && open.includes(address))) return
   return refused(`${user} on ${node.name} uses another etcd, which still answers`, {
     because: `none of its endpoints is a host of ${state.name}. With new endpoints, the client would lose its keys`,
-    next: 'in a drill, remove nodes from the inventory. If that etcd is replaced by this cluster, stop it. Then run the same command again',
+    next: [
+      'in a drill, remove nodes from the inventory. If this cluster replaces that etcd, stop that etcd.',
+      'If the endpoints are a proxy of this cluster, replace them with the address of a member. Then run the same command again',
+    ],
   })
 }

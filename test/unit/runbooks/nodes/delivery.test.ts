@@ -215,6 +215,17 @@ describe('A delivery skips a node, and names it:', () => {
     assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
   })
 
+  test('a name in the certificates as the endpoint, unless it leads to a member', async () => {
+    const s = await siteAt()
+    editSettings(s, text => text.replace(/hosts: .*/, 'hosts: db.example.com:2379'))
+    const edit = { 'members.etcd1': { address: '10.0.0.11', addresses: ['db.example.com'] } }
+    s.on('pg2').openHosts = { 'db.example.com': '10.0.7.1' }
+    assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
+    s.on('pg2').openHosts = { 'db.example.com': '10.0.0.11' }
+    await s.run(ACCESS, edit)
+    assert.doesNotMatch(s.textOn('pg2', PATRONI_FILE)!, /db\.example\.com/)
+  })
+
   test('but not an address to which the URL of a member leads', async () => {
     const s = await siteAt()
     editSettings(s, text => text.replace(/hosts: .*/, 'hosts: 10.0.7.1:2379'))
