@@ -51,10 +51,9 @@ export const usesOtherEtcd = async (
   const listed = state.lists.flatMap(({ members }) =>
     members.flatMap(({ clientUrls }) => clientUrls.map(hostIn)),
   )
-  // The names of the hosts do not count, also not those in `addresses`: in a drill, they can lead to production.
+  // The names of the hosts and their `addresses` do not count: in a drill, they can lead to production.
   const own = new Set([
     ...hostsOf(state).flatMap(({ address, peerAddress }) => [address, peerAddress]),
-    ...hostsOf(state).flatMap(({ addresses }) => addresses.filter(address => isIP(address))),
     ...(state.virtualAddress ? [state.virtualAddress.address] : []),
     ...listed,
   ])
@@ -69,7 +68,7 @@ export const usesOtherEtcd = async (
     because: `none of its endpoints is a host of ${state.name}. With new endpoints, the client would lose its keys`,
     next: [
       'in a drill, remove nodes from the inventory. If this cluster replaces that etcd, stop that etcd.',
-      'If the endpoints are a proxy of this cluster, replace them with the address of a member. Then run the same command again',
+      'If the endpoints reach this cluster through a proxy or NAT, replace them with the address of a member. Then run the same command again',
     ],
   })
 }

@@ -151,12 +151,13 @@ export const findPatroniOn = async (node: Host, folder: ClientFolder) => {
 
 /**
  * What the files of PostgreSQL show. Patroni writes the `upstream` of a replica into postgresql.conf: it is the `address` of
- * another node. With unknown paths, PostgreSQL counts as a replica that runs.
+ * another node. @throws Problem for unknown paths
  */
 export const readPostgres = async (node: Host, values: Values) => {
-  const { data_dir: data, config_dir: config = data, connect_address } = asValues(values.postgresql) ?? {}
+  const { data_dir, config_dir = data_dir, connect_address } = asValues(values.postgresql) ?? {}
+  const [data, config] = [data_dir, config_dir].map(path => String(path).replace(/\/+$/, ''))
   if (!isPath(data) || !isPath(config))
-    return { runsPostgres: true, hasUpstream: true, remembersPause: false }
+    throw unknownLayout('Patroni has no absolute path in postgresql.data_dir or config_dir')
   const [pidFile, upstream, pause] = await Promise.all([
     node.file(`${data}/postmaster.pid`),
     node.output(sh`upstream_of ${data} ${config}`),

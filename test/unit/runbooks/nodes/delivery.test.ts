@@ -149,6 +149,11 @@ describe('A delivery skips a node, and names it:', () => {
       /section etcd\..*README\.md/s,
     ],
     [
+      'a relative data_dir, which hides the role of the node',
+      s => editSettings(s, text => text.replace(/data_dir: .*/, 'data_dir: data/pg2')),
+      /no absolute path in postgresql\.data_dir/,
+    ],
+    [
       'a certificate that PostgreSQL also uses',
       s => editSettings(s, text => `${text}  parameters: { ssl_ca_file: /etc/patroni/etcd/ca.crt }\n`),
       /also uses \/etc\/patroni\/etcd\/ca\.crt outside of etcd3/,
@@ -212,6 +217,14 @@ describe('A delivery skips a node, and names it:', () => {
     editSettings(s, text => text.replace(/hosts: .*/, 'hosts: 10.0.7.1:2379'))
     const edit = { 'members.etcd1': { address: '10.0.0.11', addresses: ['db.example.com'] } }
     s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1', 'db.example.com': '10.0.7.1' }
+    assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
+  })
+
+  test('an address in the certificates, which a drill can have kept', async () => {
+    const s = await siteAt()
+    editSettings(s, text => text.replace(/hosts: .*/, 'hosts: 10.0.7.1:2379'))
+    const edit = { 'members.etcd1': { address: '10.0.0.11', addresses: ['10.0.7.1'] } }
+    s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1' }
     assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
   })
 
