@@ -156,3 +156,10 @@ export const NOT_SET_UP = 'not-set-up'
 
 /** The `kind` of a problem that no earlier step removes. It also stops a dry run that has planned changes. */
 export const PERMANENT = 'permanent'
+
+/** For an error that must not end the run. @throws Problem exit 130 after Ctrl-C */
+export const unlessInterrupted = (error: unknown): Problem => {
+  const problem = toProblem(error)
+  if (problem.exit === EXIT.interrupted) throw problem
+  return problem
+}

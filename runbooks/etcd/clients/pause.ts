@@ -1,4 +1,12 @@
-import { failed, Problem, refused, runbookCommand, stopIf, toProblem } from '../../../lib/errors/problem.ts'
+import {
+  failed,
+  Problem,
+  refused,
+  runbookCommand,
+  stopIf,
+  toProblem,
+  unlessInterrupted,
+} from '../../../lib/errors/problem.ts'
 import { asName } from '../../../lib/steps/answers.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -78,8 +86,8 @@ export const cannotPause = async (cluster: Cluster, prefix: string): Promise<Pro
 /** The prefixes that this run has paused, in case etcd no longer shows their markers. By the facts, because each inspection copies the cluster. */
 const started = new WeakMap<Cluster['facts'], Set<string>>()
 
-/** Call it inside a step. `endPauses` ends the pause. @throws Problem exit 5 unless every node has confirmed it */
-export async function pause(cluster: Cluster, prefix: string): Promise<void> {
+/** Returns the check that every node has confirmed the pause. */
+async function requestPause(cluster: Cluster, prefix: string) {
   await stopIf(cannotPause(cluster, prefix))
   const keys = await readPatroniKeys(cluster, prefix)
   const { member, config } = keys
@@ -90,20 +98,37 @@ export async function pause(cluster: Cluster, prefix: string): Promise<void> {
       put(prefix + PAUSE_MARKER, config!.value),
     ])}`
   }
-  await stopIf(
-    waitFor(cluster, () => notPaused(cluster, prefix, keys.leader && String(keys.leader.value)), TIMEOUT),
-  )
+  return () => notPaused(cluster, prefix, keys.leader && String(keys.leader.value))
+}
+
+/** Call it inside a step. `endPauses` ends the pause. @throws Problem exit 5 unless every node has confirmed it */
+export async function pause(cluster: Cluster, prefix: string): Promise<void> {
+  await stopIf(waitFor(cluster, await requestPause(cluster, prefix), TIMEOUT))
 }
 
 /** `pause` as a step. There is no step for a cluster that is paused. */
-export async function pausePatroni({ cluster, change }: Run, prefix: string): Promise<void> {
+export async function pausePatroni({ cluster, change }: Run, prefix: string, work = pause): Promise<void> {
   const { member } = await readPatroniKeys(cluster, prefix)
   const what = `Patroni ${prefix}`
   if (member.wouldChange(what) || !(await notPaused(cluster, prefix))) return
   await stopIf(cannotPause(cluster, prefix))
-  await change(`Pause Patroni (${prefix})`, [member], () => pause(cluster, prefix), {
+  await change(`Pause Patroni (${prefix})`, [member], () => work(cluster, prefix), {
     notes: [{ host: member.name, what, how: 'pause until the end of this run. PostgreSQL stays writable' }],
   })
+}
+
+/** Returns the problems of the clusters that are not paused. All share one wait, because a client can invent clusters. */
+export async function pauseAll(run: Run, prefixes: string[]): Promise<Problem[]> {
+  const problems: Problem[] = []
+  const checks: Array<() => Promise<Problem | undefined>> = []
+  const request = async (cluster: Cluster, prefix: string) => {
+    const check = await requestPause(cluster, prefix)
+    if (!cluster.isPlan()) checks.push(check)
+  }
+  for (const prefix of prefixes)
+    await pausePatroni(run, prefix, request).catch(error => problems.push(unlessInterrupted(error)))
+  const unconfirmed = () => checks.map(check => check().catch(unlessInterrupted))
+  return [...problems, ...(await waitFor(run.cluster, unconfirmed, TIMEOUT))]
 }
 
 /** The prefixes that have a marker. @throws Problem exit 1 if the search fails */

@@ -1,11 +1,10 @@
-import { EXIT } from '../../../lib/errors/exit-codes.ts'
-import { toProblem, warning } from '../../../lib/errors/problem.ts'
+import { unlessInterrupted, warning } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { type ClientFolder, clientFolders, hasNodes } from '../../etcd/clients/access.ts'
 import { leadsTo } from '../../etcd/clients/namespace.ts'
 import { canDemote } from '../../etcd/clients/patroni.ts'
-import { pausePatroni } from '../../etcd/clients/pause.ts'
+import { pauseAll, pausePatroni } from '../../etcd/clients/pause.ts'
 import { findPatroni, memberToSearch } from '../../etcd/clients/search.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
@@ -26,15 +25,12 @@ export async function pauseUntilDelivery(run: Run, folders: ClientFolder[]): Pro
   for (const prefix of await prefixesOf(run, folders)) await pausePatroni(run, prefix)
 }
 
-/** For an urgent change, which a pause that fails must not delay. `change` starts a sentence. */
+/** For an urgent change, which a pause that fails must not stop. `change` starts a sentence. */
 export async function tryToPause(run: Run, folders: ClientFolder[], change: string): Promise<void> {
-  const warn = async (error: unknown) => {
-    const { exit, message } = toProblem(error)
-    if (exit === EXIT.interrupted) throw error
-    await run.report(warning(`${message}. ${change} can demote PostgreSQL`))
-  }
-  for (const prefix of (await prefixesOf(run, folders).catch(warn)) ?? [])
-    await pausePatroni(run, prefix).catch(warn)
+  const problems = await prefixesOf(run, folders)
+    .then(prefixes => pauseAll(run, prefixes))
+    .catch(error => [unlessInterrupted(error)])
+  await run.report(problems.map(({ message }) => warning(`${message}. ${change} can demote PostgreSQL`)))
 }
 
 export async function pauseForRevocation(run: Run, serials: string[]): Promise<void> {

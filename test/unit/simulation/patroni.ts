@@ -43,7 +43,7 @@ export const simulatePatroni = (machines: () => Iterable<Machine>, accepts = (_:
   const state = {
     /** By their name below `PREFIX`. */
     keys: new Map<string, Key>(),
-    /** The keys of other Patroni clusters, by their whole name. Only a search finds them. */
+    /** The keys of other Patroni clusters, by their whole name. No command changes them. */
     otherKeys: {} as Record<string, unknown>,
     counter: 10,
     version: '4.1.1',
@@ -174,9 +174,14 @@ postgresql:
     }
     if (script.includes('paused-by') && script.includes('--keys-only'))
       return keys.flatMap(({ name }) => (name.includes('paused-by') ? name : [])).join('\n')
+    const others = Object.entries(state.otherKeys).flatMap(([name, value]): typeof keys =>
+      script.includes(` ${name.split('/', 3).join('/')}/ `)
+        ? [{ name, value: typeof value === 'string' ? value : JSON.stringify(value), revision: 1 }]
+        : [],
+    )
     if (script.includes('get --prefix'))
       return JSON.stringify({
-        kvs: (script.includes(PREFIX) ? keys : []).map(({ name, value, revision, lease }) => ({
+        kvs: (script.includes(PREFIX) ? keys : others).map(({ name, value, revision, lease }) => ({
           ...{ key: btoa(name), value: btoa(value) },
           ...{ mod_revision: revision, lease },
         })),

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { relative } from 'node:path'
-import { EXIT } from '../../../../lib/errors/exit-codes.ts'
-import { type Problem, refused, stopIf, toProblem } from '../../../../lib/errors/problem.ts'
+import { type Problem, refused, stopIf, unlessInterrupted } from '../../../../lib/errors/problem.ts'
 import { file, unmanagedFile } from '../../../../lib/resources/files.ts'
 import type { Change } from '../../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../../lib/steps/host.ts'
@@ -105,8 +104,7 @@ export const readDelivery = async (node: Host, folder: ClientFolder): Promise<De
 
 /** The problem of a node as a value, so that it stops no other work. @throws Problem exit 130 after Ctrl-C */
 export const problemOf = (error: unknown, node: Host, { user, path }: ClientFolder): Problem => {
-  const problem = toProblem(error)
-  if (problem.exit === EXIT.interrupted) throw problem
+  const problem = unlessInterrupted(error)
   if (problem.kind !== 'unknown-layout') return problem
   const readme = `${relative(node.cluster.inventory.directory, path)}/README.md`
   return refused(`Cannot deliver the files of ${user} to ${node.name}`, {

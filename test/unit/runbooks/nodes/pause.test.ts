@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { PATRONI_FILE } from '../../simulation/patroni.ts'
 import { ACCESS, assertUnharmed, type Site, siteAt } from './fixture.ts'
 
 const OPERATORS_PAUSE = '{"ttl":20,"pause":true}'
@@ -112,6 +113,34 @@ describe("Patroni's pause", () => {
     await s.run(ACCESS)
     assert.deepEqual(s.actions(/(?<=^etcd1: )close_connections/).slice(0, 2), ['txn', 'close_connections'])
     assertUnharmed(s)
+  })
+
+  test('delays a revocation only once, however many clusters do not confirm', async () => {
+    const s = await siteAt()
+    for (const scope of ['a', 'b', 'c'])
+      for (const key of ['initialize', 'config', 'members/pg9', 'leader'])
+        s.patroni.state.otherKeys[`/service/${scope}/${key}`] = key === 'leader' ? 'pg9' : {}
+    s.revoke('pg')
+    const times: number[] = []
+    s.w.onRequest((_, { text }) => void (/ txn|^close_connections/m.test(text) && times.push(Date.now())))
+    await s.run(ACCESS)
+    const actions = s.actions(/(?<=^etcd1: )close_connections/)
+    assert.deepEqual(actions.slice(0, 5), ['txn', 'txn', 'txn', 'txn', 'close_connections'])
+    assert.equal(Math.round((times[4]! - times[0]!) / 60_000), 1)
+    assert.equal(JSON.stringify(s.w.events).match(/on pg9\. The revocation can demote/g)?.length, 3)
+    assertUnharmed(s)
+  })
+
+  test('is remembered by a primary whose data_dir ends with a slash', async () => {
+    const s = await siteAt()
+    const settings = s.textOn('pg1', PATRONI_FILE)!.replace(/_dir: .*/g, '$&/')
+    s.on('pg1').files.get(PATRONI_FILE)!.text = settings
+    s.dropEndpoint()
+    s.patroni.set('config', OPERATORS_PAUSE)
+    s.patroni.settle()
+    s.patroni.crash(s.on('pg1'))
+    await s.run(ACCESS)
+    assert.deepEqual([s.actions().at(-1), s.patroni.state.outages], ['pg1 restart patroni', []])
   })
 
   test("covers the revocation of Patroni's certificate", async () => {
