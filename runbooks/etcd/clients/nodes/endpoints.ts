@@ -68,7 +68,7 @@ export const usesOtherEtcd = async (
     because: `none of its endpoints is a host of ${state.name}. With new endpoints, the client would lose its keys`,
     next: [
       'in a drill, remove nodes from the inventory. If this cluster replaces that etcd, stop that etcd.',
-      'If the endpoints reach this cluster through a proxy or NAT, replace them with the address of a member. Then run the same command again',
+      'If the endpoints reach this cluster through a proxy or NAT, replace them with the addresses of all members. Then run the same command again',
     ],
   })
 }

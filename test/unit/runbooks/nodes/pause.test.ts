@@ -1,10 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { writeFile } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
 import { ACCESS, assertUnharmed, type Site, siteAt } from './fixture.ts'
 
 const OPERATORS_PAUSE = '{"ttl":20,"pause":true}'
 const configOf = ({ patroni }: Site) => patroni.state.keys.get('config')!.value
+
+const editPrimary = (s: Site, pattern: RegExp, text: string) =>
+  writeFile(s.on('pg1'), PATRONI_FILE, s.textOn('pg1', PATRONI_FILE)!.replace(pattern, text))
 
 /** A site whose next run restarts Patroni. `happens` runs before the primary's restart. */
 const outdated = async (happens = (_: Site): unknown => undefined) => {
@@ -133,14 +137,21 @@ describe("Patroni's pause", () => {
 
   test('is remembered by a primary whose data_dir ends with a slash', async () => {
     const s = await siteAt()
-    const settings = s.textOn('pg1', PATRONI_FILE)!.replace(/_dir: .*/g, '$&/')
-    s.on('pg1').files.get(PATRONI_FILE)!.text = settings
+    editPrimary(s, /_dir: .*/g, '$&/')
     s.dropEndpoint()
     s.patroni.set('config', OPERATORS_PAUSE)
     s.patroni.settle()
     s.patroni.crash(s.on('pg1'))
     await s.run(ACCESS)
     assert.deepEqual([s.actions().at(-1), s.patroni.state.outages], ['pg1 restart patroni', []])
+  })
+
+  test('needs no config_dir, which a template can leave empty', async () => {
+    const s = await outdated()
+    editPrimary(s, /config_dir: .*/, 'config_dir:')
+    await s.run(ACCESS)
+    assert.ok(s.actions().includes('pg1 restart patroni'))
+    assertUnharmed(s)
   })
 
   test("covers the revocation of Patroni's certificate", async () => {
