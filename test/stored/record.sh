@@ -4,6 +4,8 @@
 set -euo pipefail
 [ $# = 1 ] || { echo 'usage: npm run stored -- COMMIT' >&2 && exit 2; }
 . "$(dirname "$0")/../e2e/cluster/lab.bash"
+. "$ROOT/test/e2e/clients/patroni.bash"
+. "$ROOT/test/e2e/clients/patroni-on-members.bash"
 
 work=$(mktemp -d)
 trap 'lab_down; rm -rf "$work"' EXIT
@@ -25,10 +27,11 @@ remove_from_inventory() { sed -i "/^      $1:/d" hosts.yaml; }
 # All that the runbooks write on a host, except binaries and the inside of data directories.
 FIND="cd / && shopt -s nullglob && find etc/etcd* etc/hosts etc/haprox[y]/{etcd,haproxy.cfg} etc/*.d/etcd* \
   etc/systemd/system/{etcd,haproxy}* opt/etc[d]/{bin,libexec} var/backups/etc[d] var/lib/etcd* -path '*.etcd*/*/*/*' -prune -o"
-copy_host() {
-  mkdir "../hosts/$1"
-  on "$1" bash -c "$FIND -printf '%y %#m %u %g %Ts /%p %l\n'" >"../hosts/$1.list"
-  on "$1" bash -c "$FIND -print | tar -c --no-recursion -T -" | tar -x -C "../hosts/$1"
+copy_host() { # HOST [FOLDER]
+  local to=../hosts/${2-$1}
+  mkdir "$to"
+  on "$1" bash -c "$FIND -printf '%y %#m %u %g %Ts /%p %l\n'" >"$to.list"
+  on "$1" bash -c "$FIND -print | tar -c --no-recursion -T -" | tar -x -C "$to"
 }
 
 echo "Recording $version"
@@ -82,6 +85,15 @@ cp ../release/docs/events.md ../events
 for mode in dry-run yes; do
   "${ZX[@]}" /srv/release/test/stored/events.ts --json "--$mode" >"../events/$mode.jsonl" || [ $? = 10 ]
 done
+
+# Patroni gets its nodes only now, so that most tests need no simulation of it.
+NET=$(address etcd1 | cut -d. -f1-3) install_patroni
+sed -i "s|^      pg: {|& nodes: [$(address etcd1), $(address etcd2)],|" hosts.yaml
+apply 13-client-access --yes || [ $? = 5 ]
+on_nodes install -o postgres -m 600 /dev/stdin /etc/patroni/patroni.yml <pki/stored/access/pg/patroni.yml
+BATS_FILE_TMPDIR=$work start_nodes
+apply 13-client-access --yes
+FIND='cd / && find etc/patroni var/lib/etcd-runbooks' copy_host etcd2 node
 
 "${ZX[@]}" runbooks/09-restore.ts --snapshot latest --again --confirm-cluster stored </dev/null &
 eventually 120 on etcd1 test -e /var/lib/etcd/etcd1.etcd.restoring
