@@ -120,10 +120,8 @@ accepts() { curl -fsSk --cert "$1" --key "$2" "https://$(address etcd1):2379/ver
   all_serve
 }
 
-@test 'a restore warns that its snapshot has authentication off' {
+@test 'a restore from the second clone switches authentication on again' {
   run -0 as b 09-restore --snapshot "$(echo "$TEAM/b/backups/$LAB"/*.db)" --confirm-cluster "$LAB"
-  [[ $output == *'This snapshot has authentication off'*13-client-access* ]]
-  run -1 as b status
-  as b 13-client-access --yes
+  [[ $output == *'Switch authentication on'* ]]
   [[ $(ctl etcd1 auth status) == *'Status: true'* ]]
 }
