@@ -51,7 +51,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   inventory '    loadBalancers: *members'
   uncontacted 'hosts.yaml:5:20: there is no anchor `&members` above this alias' 04-cluster
   inventory '    etcd:' '      config: { snapshot-cuont: 5 }'
-  uncontacted 'hosts.yaml:6:17: etcd.config: `snapshot-cuont` is not a key of etcd 3.6: did you mean `snapshot-count`?' all
+  uncontacted 'hosts.yaml:6:17: etcd.config: `snapshot-cuont` is not a key of etcd 3.7: did you mean `snapshot-count`?' all
   rm hosts.yaml
   run -2 watched 04-cluster
   [[ $output == 'hosts.yaml does not exist'*'--hosts FILE'*'clusters: { demo:'* ]]
