@@ -127,7 +127,7 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
   [[ $output != *'Hand out'* ]]
 }
 
-@test "after a restore, status fails until the rights and passwords of the inventory apply again" {
+@test "a restore applies the rights and passwords of the inventory, or status fails until they apply" {
   web='web: { write: /web/, httpGateway: true }, kube-apiserver-etcd-client: { all: true }'
   set_access() { sed -i "s|^    access: .*|    access: { $1, $web }|" "$INVENTORY"; }
   logs_in() { etcdctls etcd1 --user "$1:$2" endpoint health; }
@@ -140,13 +140,24 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
   rm "$password"
   runbook 13-client-access --yes --clients-updated
 
-  run -0 runbook 09-restore --snapshot latest --again --confirm-cluster "$LAB"
-  [[ $output == *'brings back the users'*'Next: '*13-client-access* ]]
+  inventory_applies() {
+    run ! logs_in web "$old"
+    logs_in web "$(cat "$password")"
+    run ! as team-a get /elsewhere
+    runbook status
+  }
+
+  # A restore cannot apply access while a client has no folder.
+  set_access 'team-a: /team-a/, late: /late/'
+  run -5 runbook 09-restore --snapshot latest --again --confirm-cluster "$LAB"
+  [[ $output == *'The restore cannot apply access'*'the data is restored'*13-client-access* ]]
   logs_in web "$old"
   run -1 runbook status
+  [[ $output == *'A restore has brought back the users'* ]]
   runbook 13-client-access --yes
-  run ! logs_in web "$old"
-  logs_in web "$(cat "$password")"
-  run ! as team-a get /elsewhere
-  runbook status
+  inventory_applies
+
+  run -0 runbook 09-restore --snapshot latest --again --confirm-cluster "$LAB"
+  [[ $output == *'The restore also applies access'* ]]
+  inventory_applies
 }
