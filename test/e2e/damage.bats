@@ -224,7 +224,8 @@ replace() {
 }
 
 @test 'status repairs a truncated database that shows during a roll' {
-  during_roll 'cp -p member/snap/db short; truncate -s 16384 short; mv short member/snap/db'
+  # The open file is only renamed: a run detects a deleted database, and refuses the restart.
+  during_roll 'cp -p member/snap/db short; truncate -s 16384 short; mv member/snap/db open; mv short member/snap/db'
   follow_status
 }
 
