@@ -27,7 +27,7 @@ adapted() {
   local own="/10.0.0.12/!{ s/etcd1/$1/g; s/10\.0\.0\.11/$(address "$1")/g; }"
   [ "$1" != lb1 ] || own=
   sed -E "/Managed by etcd-runbooks/d; $own
-    s/10\.0\.0\.21/$(address lb1)/g; s/10\.0\.0\./$NET./g; s/demo/$LAB/g; s|/3\.6\.[0-9]+/|/$VERSION/|"
+    s/10\.0\.0\.21/$(address lb1)/g; s/10\.0\.0\./$NET./g; s/demo/$LAB/g; s|/3\.[0-9]+\.[0-9]+/|/$VERSION/|"
 }
 
 # header SCRIPT PATTERN: prints the indented lines after the line that starts with PATTERN
