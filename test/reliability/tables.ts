@@ -89,7 +89,7 @@ export const tablesOf = (results: Results): string => {
   const failed = failuresOf(cases)
   return `${[
     tried < of && `**This run is incomplete: ${count(of - tried)} cases have no result.**`,
-    `${count(tried)} of ${count(of)} cases were run, and ${count(ok)} passed. Their times add up to ${minutes(seconds)} minutes. Most run two at a time.`,
+    `${count(tried)} of ${count(of)} cases were run, and ${count(ok)} passed. Their times add up to ${minutes(seconds)} minutes.`,
     `**${lastLine(cases)}**`,
     `\`\`\`
 dates    ${allOf(cases.map(({ tried }) => tried?.at).sort())}
