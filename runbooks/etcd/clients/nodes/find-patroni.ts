@@ -155,7 +155,7 @@ export const findPatroniOn = async (node: Host, folder: ClientFolder) => {
  */
 export const readPostgres = async (node: Host, values: Values) => {
   const { data_dir, config_dir, connect_address } = asValues(values.postgresql) ?? {}
-  const [data, config] = [data_dir, config_dir || data_dir].map(path => String(path).replace(/\/+$/, ''))
+  const [data, config] = [data_dir, config_dir || data_dir].map(path => String(path).replace(/\/$/, ''))
   if (!isPath(data) || !isPath(config))
     throw unknownLayout('Patroni has no absolute path in postgresql.data_dir or config_dir')
   const [pidFile, upstream, pause] = await Promise.all([
