@@ -5,8 +5,10 @@ import type { Run } from '../../../lib/steps/run.ts'
 import type { Script } from '../../../lib/steps/script.ts'
 import { harmfulSettings, uncheckableFile } from '../../etcd/cluster/harmful-settings.ts'
 import { lostSettingsFile } from '../../etcd/cluster/lost-settings.ts'
+import { restartIfOutdated } from '../../etcd/cluster/process.ts'
 import { inspect, inspectMembers, type Member, serving } from '../../etcd/cluster/state.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
+import { restartIfCaChanged } from '../../etcd/pki/trusted-cas.ts'
 import { correctSettings } from '../../etcd/service/correct-settings.ts'
 import { updatePeerUrls } from '../../etcd/service/peer-urls.ts'
 import { checkMembers, checkSettings } from './checks.ts'
@@ -56,7 +58,10 @@ async function rewriteUnusableSettings({ ensure }: Run, running: Host[], setting
     const member = members[running.indexOf(host)]!
     return (await lostSettingsFile(member)) ?? uncheckableFile(member)
   })
-  await ensure('Write the deleted settings of running members', affected, settings)
+  // These members restart later, one at a time.
+  const files: ResourcesOf = async host =>
+    (await settings(host)).filter(one => one !== restartIfOutdated && one !== restartIfCaChanged)
+  await ensure('Write the deleted settings of running members', affected, files)
   return affected
 }
 
