@@ -49,7 +49,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   inventory '      etcd1: 10.0.0.12'
   uncontacted 'hosts.yaml:5:7: `etcd1` is a duplicate key (first in line 4). Merge or rename them' 04-cluster
   inventory '    loadBalancers: *members'
-  uncontacted 'hosts.yaml:5:20: there is no anchor `&members` above this alias' 04-cluster
+  uncontacted 'hosts.yaml:5:20: there is no anchor `&members` above this alias. For a text, use quotes' 04-cluster
   inventory '    etcd:' '      config: { snapshot-cuont: 5 }'
   uncontacted 'hosts.yaml:6:17: etcd.config: `snapshot-cuont` is not a key of etcd 3.7: did you mean `snapshot-count`?' all
   rm hosts.yaml
