@@ -1,5 +1,4 @@
-import { EXIT } from '../../../lib/errors/exit-codes.ts'
-import { failed, Problem, refused, stopIf, toProblem } from '../../../lib/errors/problem.ts'
+import { failed, Problem, refused, stopIf, unlessInterrupted } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { asName } from '../../../lib/steps/answers.ts'
 import { type Cluster, hostsWhere } from '../../../lib/steps/host.ts'
@@ -56,8 +55,7 @@ async function forEach(run: RestoreRun, all: KnownCluster[], work: (known: Known
   const problems = new Map<KnownCluster, Problem>()
   for (const known of all)
     await work(known).catch(error => {
-      const { exit, message, details } = toProblem(error)
-      if (exit === EXIT.interrupted) throw error
+      const { exit, message, details } = unlessInterrupted(error)
       const next = `Patroni (${known.prefix}) needs you now: follow “Restore under Patroni” in docs/patroni.md. Its last primary is ${known.primary.node.name}, with the unit ${known.primary.unit}.`
       if (!run.options.dryRun) problems.set(known, new Problem(exit, message, { ...details, next }))
     })
