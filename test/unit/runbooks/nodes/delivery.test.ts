@@ -212,30 +212,25 @@ describe('A delivery skips a node, and names it:', () => {
     assert.match((await s.findings()).join('\n'), /node-undeliverable: .*sudo.*pg1/)
   })
 
-  test('another etcd to which a name in the certificates leads, as in a drill', async () => {
-    const s = await siteAt()
-    editSettings(s, text => text.replace(/hosts: .*/, 'hosts: 10.0.7.1:2379'))
-    const edit = { 'members.etcd1': { address: '10.0.0.11', addresses: ['db.example.com'] } }
-    s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1', 'db.example.com': '10.0.7.1' }
-    assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
-  })
+  const NAME = 'db.example.com'
+  const withAddress = (extra: string) => ({ 'members.etcd1': { address: '10.0.0.11', addresses: [extra] } })
+  for (const [endpoint, extra] of [
+    ['10.0.7.1', NAME],
+    ['10.0.7.1', '10.0.7.1'],
+    [NAME, NAME],
+  ] as const)
+    test(`another etcd at ${endpoint}, although a drill has kept ${extra} in addresses`, async () => {
+      const s = await siteAt()
+      editSettings(s, text => text.replace(/hosts: .*/, `hosts: ${endpoint}:2379`))
+      s.on('pg2').openHosts = { [endpoint]: '10.0.7.1', [extra]: '10.0.7.1' }
+      assert.match((await s.fails(ACCESS, withAddress(extra))).text, /uses another etcd/)
+    })
 
-  test('an address in the certificates, which a drill can have kept', async () => {
+  test('but not a name in addresses that leads to a member', async () => {
     const s = await siteAt()
-    editSettings(s, text => text.replace(/hosts: .*/, 'hosts: 10.0.7.1:2379'))
-    const edit = { 'members.etcd1': { address: '10.0.0.11', addresses: ['10.0.7.1'] } }
-    s.on('pg2').openHosts = { '10.0.7.1': '10.0.7.1' }
-    assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
-  })
-
-  test('a name in the certificates as the endpoint, unless it leads to a member', async () => {
-    const s = await siteAt()
-    editSettings(s, text => text.replace(/hosts: .*/, 'hosts: db.example.com:2379'))
-    const edit = { 'members.etcd1': { address: '10.0.0.11', addresses: ['db.example.com'] } }
-    s.on('pg2').openHosts = { 'db.example.com': '10.0.7.1' }
-    assert.match((await s.fails(ACCESS, edit)).text, /uses another etcd/)
-    s.on('pg2').openHosts = { 'db.example.com': '10.0.0.11' }
-    await s.run(ACCESS, edit)
+    editSettings(s, text => text.replace(/hosts: .*/, `hosts: ${NAME}:2379`))
+    s.on('pg2').openHosts = { [NAME]: '10.0.0.11' }
+    await s.run(ACCESS, withAddress(NAME))
     assert.doesNotMatch(s.textOn('pg2', PATRONI_FILE)!, /db\.example\.com/)
   })
 
