@@ -67,6 +67,14 @@ export const uncheckableFile = (member: Member): string | undefined => {
     return `has ${listed(keys)} in ${path}, which these runbooks did not write`
 }
 
+/** The operator wrote the file, and it only lets in more clients than the managed file. A takeover may roll back to it. */
+export const needsTakeover = (member: Member): boolean => {
+  const { settings = {}, settingsTexts, style = 'file', cluster } = member
+  if (settingsTexts[STYLES[style].path]?.includes(MANAGED) || foreignLines(member).length) return false
+  const harms = harmsOf(member).length
+  return harms > 0 && harms === openings(settings, { cluster, member, phase: intendedPhase(member) }).length
+}
+
 /** systemd would still start etcd with the settings of a drop-in or a unit that has changed since. */
 export const hasStaleUnit = async (member: Member): Promise<boolean> => {
   const { service, settingsTexts, style, hasManagedUnit, hasUnverifiedChange } = member
@@ -156,8 +164,9 @@ export const harmfulSettings = async (member: Member): Promise<Problem | undefin
   const { path } = STYLES[style]
   const [unrepairable, isStale] = await Promise.all([unrepairableSettings(member), hasStaleUnit(member)])
   if (unrepairable) return unrepairable
+  const kind = needsTakeover(member) && !isStale ? 'unmanaged-settings' : 'harmful-setting'
   const refuse = (what: string, because: string, next = repairAdvice(member)) =>
-    refused(`${name} ${what}`, { kind: 'harmful-setting', because, next })
+    refused(`${name} ${what}`, { kind, because, next })
 
   const isRewritten = (file: string) => member.wouldChange(`file ${file}`)
   const harms = harmsOf(member)

@@ -1,14 +1,12 @@
 import { notice } from '../../../lib/errors/problem.ts'
-import type { ResourcesOf } from '../../../lib/steps/ensure.ts'
+import type { Resource, ResourcesOf } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import type { Script } from '../../../lib/steps/script.ts'
-import { harmfulSettings, uncheckableFile } from '../../etcd/cluster/harmful-settings.ts'
+import { harmfulSettings, needsTakeover, uncheckableFile } from '../../etcd/cluster/harmful-settings.ts'
 import { lostSettingsFile } from '../../etcd/cluster/lost-settings.ts'
-import { restartIfOutdated } from '../../etcd/cluster/process.ts'
-import { inspect, inspectMembers, type Member, serving } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, type Member, serving } from '../../etcd/cluster/state.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
-import { restartIfCaChanged } from '../../etcd/pki/trusted-cas.ts'
 import { correctSettings } from '../../etcd/service/correct-settings.ts'
 import { updatePeerUrls } from '../../etcd/service/peer-urls.ts'
 import { checkMembers, checkSettings } from './checks.ts'
@@ -51,19 +49,24 @@ export async function writeSettings(run: Run, settings: ResourcesOf): Promise<Be
   return { wasRunning, repaired }
 }
 
-/** etcdctl and a rollback need the settings of a running member. */
+/** etcdctl needs the settings of a running member, and no rollback may bring these files back. */
 async function rewriteUnusableSettings({ ensure }: Run, running: Host[], settings: ResourcesOf) {
-  const members = await inspectMembers(running)
   const affected = await hostsWhere(running, async host => {
-    const member = members[running.indexOf(host)]!
-    return (await lostSettingsFile(member)) ?? uncheckableFile(member)
+    const member = await inspectMember(host)
+    return (await lostSettingsFile(member)) ?? (!needsTakeover(member) && uncheckableFile(member))
   })
-  // These members restart later, one at a time.
-  const files: ResourcesOf = async host =>
-    (await settings(host)).filter(one => one !== restartIfOutdated && one !== restartIfCaChanged)
-  await ensure('Write the deleted settings of running members', affected, files)
+  const files: ResourcesOf = async host => (await settings(host)).map(withoutRestart)
+  await ensure('Replace the unusable settings of running members', affected, files)
   return affected
 }
+
+/** Leaves out a change that is only a restart. */
+const withoutRestart =
+  (resource: Resource): Resource =>
+  async host => {
+    const change = await resource(host)
+    return change?.script && change
+  }
 
 /** A member can keep its old settings in this run, so those are checked too. @throws Problem exit 5 */
 export async function membersToStart(run: Run, start: Script): Promise<Member[]> {

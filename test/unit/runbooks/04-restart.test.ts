@@ -89,3 +89,10 @@ test('deleted settings are written again, and only a running member restarts to 
   await w.run(cluster)
   assert.deepEqual([texts(), restarted(w)], [before, ['etcd2']])
 })
+
+test('deleted settings and an edit of the inventory need one run', async () => {
+  const w = await started()
+  w.machines.get(demo.members[1]!.machine)!.files.delete(configFile)
+  await w.run(cluster, [], edited(demo))
+  assert.equal(await w.run(cluster, [], edited(demo)), 0)
+})
