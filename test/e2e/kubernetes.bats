@@ -143,6 +143,7 @@ compacts() {
   run -1 grep -rFf "$ACCESS/pg-main/password" "$ROOT/test/lab/.runs"
 }
 
+# bats test_tags=thorough
 @test "a client with nodes gets its files and a restart, and status notices a changed file" {
   start_plain_client lb1 shop
   sed -i "/^    access:/a\\      $(plain_client shop lb1)" "$INVENTORY"

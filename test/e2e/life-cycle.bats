@@ -121,6 +121,7 @@ END
   each systemctl reload etcd-firewall
 }
 
+# bats test_tags=thorough
 @test "F2: a new machine replaces a dead member, and its firewall blocks other hosts" {
   lab up --name "$LAB" --members 5
   sed -i '/^      etcd[34]:/d' "$INVENTORY"
