@@ -116,6 +116,7 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
   [[ $output != *[Rr]efus* ]]
   names_own_settings
   run -0 runbook all --adopt --yes
+  [[ $output != *'unusable settings'* ]] # each member gets its file with its own restart
   names_own_settings
   unchanged all
   run -0 runbook status

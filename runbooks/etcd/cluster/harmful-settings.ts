@@ -5,21 +5,16 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { asWord, isPath } from '../../../lib/steps/answers.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed } from '../../../lib/util/text.ts'
-import type { TlsPhase } from '../config/etcd-yaml.ts'
 import { commandOf, unitLines } from '../config/formats.ts'
 import { dataLosingIn, dataLosses, type Harm, openings, otherDirectories } from '../config/harms.ts'
 import { STYLES } from '../config/styles.ts'
 import { configFile, dataDirectory, environmentFile, UNIT, unitFile } from '../inventory/paths.ts'
 import { conflictingSettings, passesSettings } from './conflicting-settings.ts'
-import { type Member, tlsPhaseFor } from './state.ts'
+import { intendedPhase } from './intended-phase.ts'
+import { readProcess } from './process.ts'
+import type { Member } from './state.ts'
 
 // What the next start of etcd would do with the files on the host. They may have been edited by hand.
-
-/** The phase that the runbooks gave the member. A migration also advertises its http URLs, and an edit does not. */
-export const intendedPhase = (member: Member): TlsPhase =>
-  member.tlsPhase === '2-peer-tls' && !member.settings?.['advertise-client-urls']?.includes('http:')
-    ? 'tls'
-    : tlsPhaseFor(member, !Object.values(member.settings ?? {}).some(value => value.includes('https:')))
 
 /** The harmful keys in the member's file with settings. */
 export const harmsOf = (member: Member): Harm[] => {
@@ -67,12 +62,14 @@ export const uncheckableFile = (member: Member): string | undefined => {
     return `has ${listed(keys)} in ${path}, which these runbooks did not write`
 }
 
-/** The operator wrote the file, and it only lets in more clients than the managed file. A takeover may roll back to it. */
-export const needsTakeover = (member: Member): boolean => {
-  const { settings = {}, settingsTexts, style = 'file', cluster } = member
-  if (settingsTexts[STYLES[style].path]?.includes(MANAGED) || foreignLines(member).length) return false
-  const harms = harmsOf(member).length
-  return harms > 0 && harms === openings(settings, { cluster, member, phase: intendedPhase(member) }).length
+/** A hand-written file that lacks only the revocation lists, as the running etcd does. A restart with it opens nothing. */
+export const awaitsTakeover = async (member: Member): Promise<boolean> => {
+  const { settingsTexts, style = 'file' } = member
+  const keys = harmsOf(member).map(({ key }) => key)
+  if (!keys.length || !keys.every(key => key.endsWith('-crl-file'))) return false
+  if (settingsTexts[STYLES[style].path]!.includes(MANAGED) || foreignLines(member).length) return false
+  const running = (await readProcess(member))?.settings
+  return running !== undefined && keys.every(key => !running[key] && !member.settings![key])
 }
 
 /** systemd would still start etcd with the settings of a drop-in or a unit that has changed since. */
@@ -164,17 +161,17 @@ export const harmfulSettings = async (member: Member): Promise<Problem | undefin
   const { path } = STYLES[style]
   const [unrepairable, isStale] = await Promise.all([unrepairableSettings(member), hasStaleUnit(member)])
   if (unrepairable) return unrepairable
-  const kind = needsTakeover(member) && !isStale ? 'unmanaged-settings' : 'harmful-setting'
   const refuse = (what: string, because: string, next = repairAdvice(member)) =>
-    refused(`${name} ${what}`, { kind, because, next })
+    refused(`${name} ${what}`, { kind: 'harmful-setting', because, next })
 
+  const isHarmless = await awaitsTakeover(member)
   const isRewritten = (file: string) => member.wouldChange(`file ${file}`)
   const harms = harmsOf(member)
-  if (harms.length && !isRewritten(path)) {
+  if (harms.length && !isHarmless && !isRewritten(path)) {
     const keys = harms.map(({ key, right }) => (right === undefined ? key : `a wrong ${key}`))
     return refuse(`has ${listed(keys)} in ${path}`, `with these settings, etcd ${harms[0]!.effect}`)
   }
-  const uncheckable = uncheckableFile(member)
+  const uncheckable = !isHarmless && uncheckableFile(member)
   if (uncheckable && ![path, unitFile].some(isRewritten)) return refuse(uncheckable, UNCHECKED)
   if (isStale && !member.wouldChange(`unit ${UNIT}`))
     return refuse(

@@ -9,7 +9,7 @@ import { canonical, commandOf, flagsOf, parseConfig, readFlags } from '../config
 import { STYLES } from '../config/styles.ts'
 import { isFlag } from '../inventory/etcd-keys.ts'
 import { configFile, loadedConfigFile, unitFile } from '../inventory/paths.ts'
-import { intendedPhase } from './harmful-settings.ts'
+import { intendedPhase } from './intended-phase.ts'
 import { probeEtcd } from './open-ports.ts'
 import { quotaIn } from './quota.ts'
 import { inspectMember, type Member } from './state.ts'

@@ -3,7 +3,7 @@ import type { Resource, ResourcesOf } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import type { Script } from '../../../lib/steps/script.ts'
-import { harmfulSettings, needsTakeover, uncheckableFile } from '../../etcd/cluster/harmful-settings.ts'
+import { awaitsTakeover, harmfulSettings, uncheckableFile } from '../../etcd/cluster/harmful-settings.ts'
 import { lostSettingsFile } from '../../etcd/cluster/lost-settings.ts'
 import { inspect, inspectMember, type Member, serving } from '../../etcd/cluster/state.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
@@ -53,7 +53,7 @@ export async function writeSettings(run: Run, settings: ResourcesOf): Promise<Be
 async function rewriteUnusableSettings({ ensure }: Run, running: Host[], settings: ResourcesOf) {
   const affected = await hostsWhere(running, async host => {
     const member = await inspectMember(host)
-    return (await lostSettingsFile(member)) ?? (!needsTakeover(member) && uncheckableFile(member))
+    return (await lostSettingsFile(member)) ?? (uncheckableFile(member) && !(await awaitsTakeover(member)))
   })
   const files: ResourcesOf = async host => (await settings(host)).map(withoutRestart)
   await ensure('Replace the unusable settings of running members', affected, files)

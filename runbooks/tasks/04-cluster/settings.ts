@@ -44,7 +44,7 @@ export const removalOfOtherStyles = (style: EtcdStyle) =>
 
 /** A member that has crashed during this run counts as running, so that it also restarts with the new settings. */
 export const safeRestartPlan = (run: Run) => ({
-  ...etcdService(run, { refuseIf: quotaTooSmall, takesOver: run.options.adopt }),
+  ...etcdService(run, { refuseIf: quotaTooSmall }),
   isRunning: async () => true,
 })
 

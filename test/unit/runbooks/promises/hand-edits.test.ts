@@ -89,27 +89,37 @@ describe('No run starts etcd with a harmful edit', () => {
   const handWritten = (text: string) =>
     text.replace(/.*Managed by.*\n/, '').replace(/ClientTLSInfo:\n.*\n/, '')
 
-  test('a takeover replaces the files of an operator one at a time, with a rollback', async () => {
+  const withBadSetting = (w: Secured) => withEtcd(w.demo, { config: { 'auth-token': 'nonsense' } })
+
+  test('a takeover replaces the files that etcd runs with one at a time, with a rollback', async () => {
     const w = await secured()
     for (const at of [1, 2, 3]) edit(w, at, handWritten)
+    await w.run(({ members, change }) =>
+      change('Restart', members, host => host.change`systemctl restart etcd.service`),
+    )
     const texts = () => [1, 2, 3].map(at => textOf(w, at))
     const before = texts()
-    await assert.rejects(w.run(restartEtcd, ['--adopt']), { exit: 5, message: /client-crl-file/ })
+    assert.match(await findings(w), /^fail open-port: etcd on etcd1 .* client-crl-file/)
     await assert.rejects(w.run(cluster), { exit: 5, message: /was not written by these runbooks/ })
-    const broken = withEtcd(w.demo, { config: { 'auth-token': 'nonsense' } })
-    await assert.rejects(w.run(cluster, ['--adopt'], broken), { message: /etcd2 did not accept/ })
+    await assert.rejects(w.run(cluster, ['--adopt'], withBadSetting(w)), { message: /etcd2 did not accept/ })
     assert.deepEqual(texts(), before)
     await w.run(cluster, ['--adopt'])
     assert.deepEqual([await w.run(all), await findings(w)], [0, ''])
   })
 
-  test('a takeover does not roll back to a file that can lose data', async () => {
-    const w = await secured()
-    edit(w, 2, text => add('force-new-cluster: true')(handWritten(text)))
-    const broken = withEtcd(w.demo, { config: { 'auth-token': 'nonsense' } })
-    await assert.rejects(w.run(cluster, ['--adopt'], broken), { message: /^etcd2 (did not accept|failed)/ })
-    assert.doesNotMatch(w.on('etcd2').loaded! + textOf(w, 2), /force-new-cluster/)
-  })
+  for (const [harm, change] of [
+    ['lets revoked clients in again', handWritten],
+    ['can lose data', text => add('force-new-cluster: true')(handWritten(text))],
+  ] satisfies [string, Edit][])
+    test(`a takeover does not roll back to a file that ${harm}`, async () => {
+      const w = await secured()
+      edit(w, 2, change)
+      await assert.rejects(w.run(restartEtcd, ['--adopt']), { exit: 5, message: /client-crl-file/ })
+      await assert.rejects(w.run(cluster, ['--adopt'], withBadSetting(w)), {
+        message: /^etcd2 did not accept/,
+      })
+      assert.match(textOf(w, 2), /^# Managed by/)
+    })
 
   test('the correction needs no spare member, and applies no other setting', async t => {
     const w = await secured()
