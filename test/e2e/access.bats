@@ -150,7 +150,7 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
   # A restore cannot apply access while a client has no folder.
   set_access 'team-a: /team-a/, late: /late/'
   run -5 runbook 09-restore --snapshot latest --again --confirm-cluster "$LAB"
-  [[ $output == *'The restore cannot apply access'*'the data is restored'*13-client-access* ]]
+  [[ $output == *'The restore cannot apply access'*'The data is restored'*13-client-access* ]]
   logs_in web "$old"
   run -1 runbook status
   [[ $output == *'A restore has brought back the users'* ]]
