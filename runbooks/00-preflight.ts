@@ -96,11 +96,12 @@ export async function setNamesAndFirewall(run: Run) {
   if (cluster.firewall.tool !== 'off') return setUpFirewall(run, machines, cluster.firewall.tool)
   const hasRules = async (host: Host) =>
     (await compare(host, noFirewall(host))).length || hasUnverifiedChange(host, firewallUnit)
+  const withRules = await hostsWhere(machines, hasRules)
   await run.rolling(
     'Remove the managed firewall rules',
-    await hostsWhere(machines, hasRules),
+    withRules,
     noFirewall,
-    firewallService(run),
+    await firewallService(run, withRules),
   )
 }
 
@@ -201,6 +202,6 @@ async function setUpFirewall(run: Run, machines: Host[], tool: 'nftables' | 'ufw
     'Load the firewall rules',
     machines,
     host => firewallSettings(host, tool),
-    firewallService(run),
+    await firewallService(run, machines),
   )
 }

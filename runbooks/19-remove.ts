@@ -133,7 +133,7 @@ export default runbook(
     await renameData(run, timestamp)
 
     // Removing ufw rules can block ssh. So this change also has the rollback timer, but no second question.
-    const firewall = { ...firewallService(run), confirm: undefined }
+    const firewall = { ...(await firewallService(run, machines)), confirm: undefined }
     await rolling('Remove the firewall rules', machines, noFirewall, firewall)
     await ensure('Remove managed files, restore replaced files', machines, noManagedFiles)
     await ensure('Remove packages and package holds', machines, host => [

@@ -2,11 +2,11 @@ import { allProblems, failed, warning } from '../../../lib/errors/problem.ts'
 import { noFile } from '../../../lib/resources/files.ts'
 import { listeners } from '../../../lib/resources/network.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
-import { type Cluster, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Service } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
-import { names } from '../../../lib/util/text.ts'
+import { linesOf, names } from '../../../lib/util/text.ts'
 import { newAddress } from '../cluster/identity.ts'
 import { inspect, inspectMembers, serving } from '../cluster/state.ts'
 import { mayAcceptWrites } from '../cluster/writes.ts'
@@ -29,13 +29,26 @@ export function firewallFiles(cluster: Cluster) {
   return [...Object.values(firewallRules), firewallUnitFile, firewallProgram(cluster)]
 }
 
-const ROLLBACK_SECONDS = 30
 /** The change may remove the installed script, so the timer uses this copy. */
 const SCRIPT_COPY = '/run/etcd-runbooks/etcd-firewall'
 const STOP_TIMER = sh`systemctl stop etcd-firewall-rollback.timer 2>/dev/null || :`
 
+/** ufw starts Python for each rule that it adds or deletes, so each old and each new rule gets a second. */
+async function ufwSeconds(host: Host) {
+  const { cluster, machine } = host
+  const old = linesOf(await host.text(firewallRules.ufw)).length
+  if (cluster.firewall.tool !== 'ufw') return old
+  const sources = openPorts(cluster, machine).flatMap(({ from = [] }) => from)
+  return old + sources.length + cluster.firewall.ssh.length
+}
+
 /** How the rules change: a timer rolls them back, unless etcd is healthy and new connections work. */
-export function firewallService({ cluster, agreeByName, report }: Run): Service {
+export async function firewallService(
+  { cluster, agreeByName, report }: Run,
+  hosts: Host[],
+): Promise<Service> {
+  const timeout = 20 + Math.max(0, ...(await onAll(hosts, ufwSeconds)))
+  const rollbackSeconds = timeout + 10
   /** The connections of load balancers that failed before the change. The new rules are not their cause. */
   let failedBefore: string[] = []
   const servingOn = async (host: Host) =>
@@ -46,7 +59,7 @@ export function firewallService({ cluster, agreeByName, report }: Run): Service 
     verb: 'Load the firewall rules on',
     unit: firewallUnit,
     files: firewallFiles(cluster),
-    timeout: 20,
+    timeout,
     isRunning: async () => true,
     order: async hosts => [
       ...hosts.filter(({ role }) => role === 'loadBalancer'),
@@ -54,7 +67,7 @@ export function firewallService({ cluster, agreeByName, report }: Run): Service 
     ],
     confirm: hosts =>
       agreeByName(`Change the firewall of ${names(hosts)}, one host at a time.${ufwWarning}
-Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a new ssh login works.`),
+Each host rolls back after ${rollbackSeconds} s, unless etcd is healthy and a new ssh login works.`),
     // No `blocked`: a repair needs new rules while a member is down, or accepts no writes. See docs/decisions/017.
     restart: async host => {
       if (!cluster.isPlan()) failedBefore = (await blockedPorts(host, true)).map(({ message }) => message)
@@ -62,7 +75,7 @@ Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a n
         ${STOP_TIMER}
         systemctl reset-failed etcd-firewall-rollback.service 2>/dev/null || :
         cp "$SESSION"/${upload(template('etcd-firewall.sh'))} ${SCRIPT_COPY}
-        systemd-run --quiet --unit=etcd-firewall-rollback --on-active=${ROLLBACK_SECONDS} --timer-property=AccuracySec=100ms /bin/sh ${SCRIPT_COPY} rollback
+        systemd-run --quiet --unit=etcd-firewall-rollback --on-active=${rollbackSeconds} --timer-property=AccuracySec=100ms /bin/sh ${SCRIPT_COPY} rollback
         sh ${SCRIPT_COPY} load
         ${(await hostsWhere(await servingOn(host), mayAcceptWrites)).map(untilHealthy)}`
     },
@@ -76,10 +89,10 @@ Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a n
       return problems.filter(problem => !old.includes(problem))
     },
     rollbackTimer: {
-      seconds: ROLLBACK_SECONDS,
+      seconds: rollbackSeconds,
       cancel: sh`
         ${STOP_TIMER}
-        require_not_rolled_back ${firewallUnit} ${ROLLBACK_SECONDS}`,
+        require_not_rolled_back ${firewallUnit} ${rollbackSeconds}`,
     },
   }
 }

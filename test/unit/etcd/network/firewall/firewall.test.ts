@@ -61,6 +61,17 @@ test("both tools allow sshd's port, and the question warns about ufw", async () 
   assert.match(w.asked[1]!, /This enables ufw/)
 })
 
+test('ufw gets a second for each rule that it adds, and for each rule that it deletes', async () => {
+  const w = running()
+  const timer = () =>
+    Number(/--on-active=(\d+)/.exec(w.log.findLast(line => line.includes('systemd-run'))!)![1])
+  const clients = Array.from({ length: 200 }, (_, at) => `10.8.0.${at + 1}`)
+  for (const firewall of [`{ tool: ufw, clients: [${clients}] }`, 'off']) {
+    await w.run(preflight, ETCD1, guarded(firewall))
+    assert.ok(timer() > 230 && timer() < 250, `${timer()} s`)
+  }
+})
+
 test('a ufw that the operator enabled gets a rule for ssh only from firewall.ssh', async () => {
   const w = running()
   for (const enabled of ['yes', 'no']) {
