@@ -36,7 +36,8 @@ const STOP_TIMER = sh`systemctl stop etcd-firewall-rollback.timer 2>/dev/null ||
 /** ufw starts Python for each rule that it adds or deletes, so each old and each new rule gets a second. */
 async function ufwSeconds(host: Host) {
   const { cluster, machine } = host
-  const old = linesOf(await host.text(firewallRules.ufw)).length
+  // The longest time applies to all hosts, so one host's file must not delay each rollback without a limit.
+  const old = Math.min(linesOf(await host.text(firewallRules.ufw)).length, 600)
   if (cluster.firewall.tool !== 'ufw') return old
   const sources = openPorts(cluster, machine).flatMap(({ from = [] }) => from)
   return old + sources.length + cluster.firewall.ssh.length

@@ -72,6 +72,15 @@ test('ufw gets a second for each rule that it adds, and for each rule that it de
   }
 })
 
+test("a host's long file of rules delays no rollback by more than ten minutes", async () => {
+  const w = running()
+  await w.run(preflight, ETCD1, guarded('ufw'))
+  const { text } = w.machines.get(NFTABLES.members[0]!.machine)!.files.get(firewallRules.ufw)!
+  w.write('etcd1', firewallRules.ufw, `${text}${'#\n'.repeat(5000)}`)
+  await w.run(preflight, ETCD1, guarded('off'))
+  assert.match(w.log.findLast(line => line.includes('systemd-run'))!, /--on-active=630 /)
+})
+
 test('a ufw that the operator enabled gets a rule for ssh only from firewall.ssh', async () => {
   const w = running()
   for (const enabled of ['yes', 'no']) {
