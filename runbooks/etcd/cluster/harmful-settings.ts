@@ -11,7 +11,7 @@ import { STYLES } from '../config/styles.ts'
 import { configFile, dataDirectory, environmentFile, UNIT, unitFile } from '../inventory/paths.ts'
 import { conflictingSettings, passesSettings } from './conflicting-settings.ts'
 import { intendedPhase } from './intended-phase.ts'
-import { readProcess } from './process.ts'
+import { differingKeys, readProcess } from './process.ts'
 import type { Member } from './state.ts'
 
 // What the next start of etcd would do with the files on the host. They may have been edited by hand.
@@ -51,25 +51,27 @@ const foreignLines = ({ settingsTexts, style }: Member): string[] => {
 
 /** Why only a whole new file repairs the settings, as words that follow the member's name. */
 export const uncheckableFile = (member: Member): string | undefined => {
-  if (!member.hasManagedUnit || member.hasUnverifiedChange) return
+  if (!member.hasManagedUnit) return
   const { path } = STYLES[member.style ?? 'file']
-  const lines = foreignLines(member)
-  if (lines.length) return `has ${listed(dataLosingIn(lines.join())) || 'settings of its own'} in ${unitFile}`
-  if ((member.hasData || member.isActive) && !member.settings?.['name'])
-    return `has no valid settings in ${path}`
   const keys = harmsOf(member).map(({ key }) => key)
+  const lines = foreignLines(member)
+  if (lines.length && !member.hasUnverifiedChange)
+    return `has ${listed(dataLosingIn(lines.join())) || 'settings of its own'} in ${unitFile}`
   if (keys.length && !member.settingsTexts[path]!.includes(MANAGED))
     return `has ${listed(keys)} in ${path}, which these runbooks did not write`
+  if ((member.hasData || member.isActive) && !member.settings?.['name'] && !member.hasUnverifiedChange)
+    return `has no valid settings in ${path}`
 }
 
-/** A hand-written file that lacks only the revocation lists, as the running etcd does. A restart with it opens nothing. */
+/** etcd runs with a hand-written file that lacks only the revocation lists. So a restart with it opens nothing. */
 export const awaitsTakeover = async (member: Member): Promise<boolean> => {
   const { settingsTexts, style = 'file' } = member
   const keys = harmsOf(member).map(({ key }) => key)
   if (!keys.length || !keys.every(key => key.endsWith('-crl-file'))) return false
   if (settingsTexts[STYLES[style].path]!.includes(MANAGED) || foreignLines(member).length) return false
   const running = (await readProcess(member))?.settings
-  return running !== undefined && keys.every(key => !running[key] && !member.settings![key])
+  if (!running || differingKeys(running, member.settings!).length) return false
+  return keys.every(key => !running[key])
 }
 
 /** systemd would still start etcd with the settings of a drop-in or a unit that has changed since. */

@@ -44,7 +44,7 @@ export const readProcess = async ({ output }: Host): Promise<Process | undefined
   return { ...process, configFile: given['config-file'], settings: config && flagsOf(config), loaded }
 }
 
-const differingKeys = (before: Flags, after: Flags): string[] =>
+export const differingKeys = (before: Flags, after: Flags): string[] =>
   Object.keys({ ...before, ...after }).filter(key => before[key] !== after[key] && !BOOTSTRAP_ONLY.test(key))
 
 /** An unknown name may be a secret. */

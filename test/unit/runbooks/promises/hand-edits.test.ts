@@ -91,18 +91,39 @@ describe('No run starts etcd with a harmful edit', () => {
 
   const withBadSetting = (w: Secured) => withEtcd(w.demo, { config: { 'auth-token': 'nonsense' } })
 
-  test('a takeover replaces the files that etcd runs with one at a time, with a rollback', async () => {
+  const builtByHand = async () => {
     const w = await secured()
     for (const at of [1, 2, 3]) edit(w, at, handWritten)
     await w.run(({ members, change }) =>
       change('Restart', members, host => host.change`systemctl restart etcd.service`),
     )
+    return w
+  }
+
+  test('a takeover replaces the files that etcd runs with one at a time, with a rollback', async () => {
+    const w = await builtByHand()
     const texts = () => [1, 2, 3].map(at => textOf(w, at))
     const before = texts()
     assert.match(await findings(w), /^fail open-port: etcd on etcd1 .* client-crl-file/)
     await assert.rejects(w.run(cluster), { exit: 5, message: /was not written by these runbooks/ })
     await assert.rejects(w.run(cluster, ['--adopt'], withBadSetting(w)), { message: /etcd2 did not accept/ })
     assert.deepEqual(texts(), before)
+    await w.run(cluster, ['--adopt'])
+    assert.deepEqual([await w.run(all), await findings(w)], [0, ''])
+  })
+
+  test('a takeover does not roll back to a file that was edited after the start of etcd', async () => {
+    const w = await builtByHand()
+    edit(w, 2, add('snapshot-count: 7'))
+    await assert.rejects(w.run(cluster, ['--adopt'], withBadSetting(w)), { message: /^etcd2 did not accept/ })
+    assert.match(textOf(w, 2), /^# Managed by/)
+  })
+
+  test('a takeover repairs a member that did not start after its rollback', async () => {
+    const w = await builtByHand()
+    // The simulated etcd does not start with this word.
+    edit(w, 2, add('# nonsense'))
+    await assert.rejects(w.run(cluster, ['--adopt'], withBadSetting(w)), { message: /etcd2/ })
     await w.run(cluster, ['--adopt'])
     assert.deepEqual([await w.run(all), await findings(w)], [0, ''])
   })
