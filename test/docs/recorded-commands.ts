@@ -53,11 +53,14 @@ export const saveCommands = (log: string): void => {
     .replace(/10\.213\.\d+\./g, '10.0.0.')
     .replaceAll('docs-commands', 'demo')
   const files: RecordedFile[] = []
-  const runs = text.split(/^(?=[^{\n])/m).map(run => {
-    const [situation = '', ...lines] = linesOf(run)
-    const entries: (Stamped | RecordedFile)[] = lines.map(line => JSON.parse(line))
-    const events = entries.filter(entry => 'event' in entry)
-    files.push(...entries.flatMap(entry => ('event' in entry ? [] : recordedFile(entry))))
+  const logged: { situation: string; events: Stamped[] }[] = []
+  for (const line of linesOf(text)) {
+    const entry: Stamped | RecordedFile | undefined = line.startsWith('{') ? JSON.parse(line) : undefined
+    if (!entry) logged.push({ situation: line, events: [] })
+    else if ('event' in entry) logged.at(-1)!.events.push(entry)
+    else files.push(recordedFile(entry))
+  }
+  const runs = logged.map(({ situation, events }) => {
     const { runbook } = events[0] as Of<'start'>
     return { runbook, situation, steps: stepsIn(events, runbook) }
   })
