@@ -121,7 +121,7 @@ export const nodeOutput = (m: ClientMachine, script: string): string | undefined
   if (script.startsWith('id -gn -- '))
     return words[2] === 'root' || m.files.has(`user ${words[2]}`) ? words[2] : undefined
   if (script.startsWith('find -H ') && script.includes('*.yml'))
-    return [...m.files.keys()].filter(path => dirname(path) === words[1]).join('\n')
+    return [...m.files.keys()].filter(path => dirname(path) === words[1] && /\.ya?ml$/.test(path)).join('\n')
 }
 
 export const NODE_FUNCTIONS: ShellFunctions = {

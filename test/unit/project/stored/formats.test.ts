@@ -13,16 +13,18 @@ import {
 import { checkPki, isPkiCopyOutdated } from '../../../../runbooks/etcd/backup/restic/pki.ts'
 import { lastCopyOf } from '../../../../runbooks/etcd/backup/restic/service.ts'
 import { snapshotAt } from '../../../../runbooks/etcd/backup/snapshot.ts'
-import { removedClients, revokedClients } from '../../../../runbooks/etcd/clients/access.ts'
+import { clientFolders, removedClients, revokedClients } from '../../../../runbooks/etcd/clients/access.ts'
+import { findPatroniOn } from '../../../../runbooks/etcd/clients/nodes/find-patroni.ts'
 import { lastRestore, readMarker } from '../../../../runbooks/etcd/cluster/marker.ts'
 import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
+import { compareVersions } from '../../../../runbooks/etcd/inventory/releases.ts'
 import { formatRecord, parseRecord, revokedLocally } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { revokedOnMembers } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { retiredCas } from '../../../../runbooks/etcd/pki/serial-record.ts'
 import { runningEtcd } from '../../simulation/etcd.ts'
 import { needs } from '../../simulation/needs.ts'
-import { RELEASES, storedBy } from './releases.ts'
+import { copyFiles, RELEASES, storedBy } from './releases.ts'
 
 // test/stored/record.sh shows what each release has done to its cluster.
 
@@ -123,3 +125,17 @@ for (const version of RELEASES) {
     assert.deepEqual(filesIn(pki.directory), before)
   })
 }
+
+for (const version of RELEASES.filter(version => compareVersions(version, '0.10.0') >= 0))
+  test(`the record of ${version} on a node leads to its stopped Patroni`, needs('xz'), async t => {
+    const w = storedBy(version, t)
+    const node = w.machines.get(w.cluster.members[1]!.machine)!
+    copyFiles(`${w.folder}/hosts/node`, node)
+    node.properties = { 'patroni.service': { LoadState: 'loaded' } }
+    const folder = clientFolders(w.cluster).find(({ user }) => user === 'pg')!
+    await w.run(async ({ members }) => {
+      const { record, settings } = (await findPatroniOn(members[1]!, folder))!
+      assert.equal(record.content, w.read(`hosts/node${record.path}`))
+      assert.equal(settings.path, '/etc/patroni/patroni.yml')
+    })
+  })

@@ -10,6 +10,7 @@ import { load } from '../../../../runbooks/etcd/inventory/load.ts'
 import { ROOT } from '../../../lab/paths.ts'
 import { simulateServices } from '../../etcd/network/fixture.ts'
 import { type Machine, put } from '../../simulation/machine.ts'
+import { nodeOutput } from '../../simulation/nodes.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 /** The versions that `npm run stored` has recorded, the oldest first. */
@@ -18,7 +19,7 @@ export const RELEASES = readdirSync(`${ROOT}test/stored`)
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
 
 /** Gives a simulated machine the files of a real one. Each line of the list is `TYPE MODE OWNER GROUP TIME PATH TARGET`. */
-const copyFiles = (from: string, m: Machine) => {
+export const copyFiles = (from: string, m: Machine) => {
   for (const line of linesOf(readFileSync(`${from}.list`, 'utf8'))) {
     const [type, mode = '', owner = '', group = '', time, path = '', target] = line.split(' ')
     const bytes = type === 'f' && readFileSync(from + path)
@@ -68,7 +69,7 @@ export const storedBy = (version: string, t: TestContext) => {
     cluster,
     {},
     {
-      output: (_, script, host) => (script === listManifests(cluster) ? list(host) : undefined),
+      output: (m, script, host) => (script === listManifests(cluster) ? list(host) : nodeOutput(m, script)),
     },
   )
   for (const { name, machine } of hostsOf(cluster))
