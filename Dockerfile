@@ -1,5 +1,5 @@
 # The runbooks for schedulers and pipelines, which docs/fleet.md has: docker build -t etcd-runbooks .
-FROM node:24-trixie-slim
+FROM node:26-trixie-slim
 RUN apt-get update \
  && apt-get install -y --no-install-recommends ca-certificates git openssh-client restic \
  && rm -rf /var/lib/apt/lists/*

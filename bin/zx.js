@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// Starts zx on Node 20.6 or newer, and compiles a TypeScript file.
+// Starts zx, and compiles a TypeScript file.
 // Lists the runbooks if the script is missing. Refuses options before a TypeScript file.
-// bin/zx is a link to this file: before 20.10, Node cannot start a module without a file extension. npm packs no links.
+// An old Node must reach the version check. So this file has an extension, and bin/zx is a link to it. npm packs no links.
 const { existsSync, readFileSync, statSync } = await import('node:fs')
 const { relative } = await import('node:path')
 const { MODULE_FOLDERS, PROJECT, ROOT: root } = await import('./locations.js')
@@ -12,10 +12,9 @@ const stop = message => {
   process.exit(2)
 }
 
-const [major, minor] = process.versions.node.split('.').map(Number)
-if (major < 20 || (major === 20 && minor < 6))
+if (Number.parseInt(process.versions.node, 10) < 26)
   stop(
-    `Node.js ${process.versions.node} is too old. Install version 20.6 or newer:\nhttps://nodejs.org/en/download`,
+    `Node.js ${process.versions.node} is too old. Install version 26 or newer:\nhttps://nodejs.org/en/download`,
   )
 const { dependencies } = packageIn(root)
 for (const [name, version] of Object.entries(dependencies)) {

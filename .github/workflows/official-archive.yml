@@ -21,7 +21,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@6044e13b5dc448c55e2357c09f80417699197238 # v6.2.0
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       # The lab needs root, and sudo's own PATH lacks this Node.js.

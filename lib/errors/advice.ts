@@ -2,10 +2,7 @@
 export type RunbookCommand = { runbook: string; args: string[]; command?: string }
 /** Only a `text` is ever wrapped. `paste` is a line for a file. See docs/events.md. */
 export type AdviceLine =
-  | { text: string }
-  | { command: string; host?: string }
-  | { paste: string }
-  | RunbookCommand
+  { text: string } | { command: string; host?: string } | { paste: string } | RunbookCommand
 /** What to do next. A string is a sentence. See also `command` and `onHost`. Lists may be nested, and may have gaps. */
 export type Advice = AdviceLine | string | false | undefined | readonly Advice[]
 

@@ -61,9 +61,9 @@ export const hostPromise = <Options extends { nothrow?: boolean; timeout?: numbe
     options.nothrow = value
     return promise
   }
-  Object.defineProperty(promise, 'exitCode', { get: async () => (await promise.nothrow()).exitCode })
+  void Object.defineProperty(promise, 'exitCode', { get: async () => (await promise.nothrow()).exitCode })
   for (const [name, advice] of Object.entries(METHODS))
-    Object.defineProperty(promise, name, {
+    void Object.defineProperty(promise, name, {
       get: () => {
         promise.catch(() => {})
         refusal = unsupported(`.${name}`, advice)

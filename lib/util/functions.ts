@@ -47,22 +47,7 @@ export const limiter = (most: number) => {
   }
 }
 
-/** The items by their key, in their order. Node 20 lacks `Map.groupBy`. */
-export const groupBy = <Item, Key>(
-  items: Item[],
-  keyOf: (item: Item, at: number) => Key,
-): Map<Key, Item[]> => {
-  const groups = new Map<Key, Item[]>()
-  for (const [at, item] of items.entries()) {
-    const key = keyOf(item, at)
-    const group = groups.get(key) ?? []
-    group.push(item)
-    groups.set(key, group)
-  }
-  return groups
-}
-
 /** Groups the items that have the same key. `keys` has one key for each item. */
 export const groupsOf = <Item>(items: Item[], keys: unknown[]): Item[][] => [
-  ...groupBy(items, (_, at) => keys[at]).values(),
+  ...Map.groupBy(items, (_, at) => keys[at]).values(),
 ]

@@ -75,11 +75,8 @@ const NARROW = /^[\x20-\x7e\xa1-\xac\xae-\u02ff\u2010-\u2027\u2500-\u25fc\u2713\
 const WIDE =
   /^[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|^\p{Emoji_Presentation}|\ufe0f/u
 
-/** In Node 20, each segment holds a copy of the whole text. So a long text is segmented in parts. */
 const graphemes = (text: string): string[] =>
-  (text.match(/.{1,500}/gsu) ?? []).flatMap(part =>
-    Array.from(new Intl.Segmenter('en').segment(part), ({ segment }) => segment),
-  )
+  Array.from(new Intl.Segmenter('en').segment(text), ({ segment }) => segment)
 
 /** Each grapheme with its width: two columns if it is wide (Unicode UAX #11), none for a mark. */
 const characters = (text: string): [character: string, columns: number][] =>

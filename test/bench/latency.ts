@@ -28,7 +28,7 @@ const carry = (from: Socket, to: Socket, delay: number, there: Promise<void>): v
 export const delayed = async (host: string, port: number, roundTrip: number): Promise<Delayed> => {
   const open = new Set<Socket>()
   const server = createServer({ noDelay: true, allowHalfOpen: true }, near => {
-    const far = new Socket({ allowHalfOpen: true })
+    const far = new Socket({ allowHalfOpen: true, noDelay: true })
     for (const socket of [near, far]) {
       open.add(socket)
       socket.on('close', () => open.delete(socket))
@@ -36,7 +36,7 @@ export const delayed = async (host: string, port: number, roundTrip: number): Pr
     const connected = new Promise<void>(resolve => {
       for (const event of ['connect', 'error']) far.once(event, () => resolve())
     })
-    setTimeout(() => far.connect({ host, port, noDelay: true }), 1.5 * roundTrip)
+    setTimeout(() => far.connect({ host, port }), 1.5 * roundTrip)
     carry(near, far, roundTrip / 2, connected)
     carry(far, near, roundTrip / 2, Promise.resolve())
   })

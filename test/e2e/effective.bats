@@ -43,7 +43,7 @@ empty_again() { on etcd1 sh -c 'systemctl stop etcd && rm -rf /var/lib/etcd/etcd
 
 # the_same VERSION RUNS: compares the styles, and prints the seed after a failure
 the_same() {
-  node --import tsx "$ROOT/test/e2e/config/effective-settings.ts" --hosts "$INVENTORY" --ssh "$LAB_KEYS/config" --etcd "$1" --runs "$2"
+  node "$ROOT/test/e2e/config/effective-settings.ts" --hosts "$INVENTORY" --ssh "$LAB_KEYS/config" --etcd "$1" --runs "$2"
 }
 
 @test 'the newest etcd reports the same configuration from a file, from variables and from flags' {

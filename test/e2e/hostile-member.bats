@@ -17,7 +17,7 @@ teardown_file() { lab_down; }
   printf '%s\n' "${settings/$'\n'$key/$'\n'$key"$url"}" | on etcd2 sh -c 'cat >/etc/etcd/etcd.yaml'
   # The next renewal replaces a certificate that a member has revoked. A majority would make it refuse.
   serial=$(certificate lb1 /etc/haproxy/etcd/check/tls.pem -serial)
-  (cd "$ROOT" && node --import tsx --input-type=module -e "
+  (cd "$ROOT" && node --input-type=module -e "
     import { encodeCrl } from './runbooks/etcd/pki/crl.ts'
     process.stdout.write(encodeCrl(['${serial#*=}']))") | on etcd2 sh -c 'cat >/etc/etcd/ssl/revoked.crl'
 

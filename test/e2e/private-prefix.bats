@@ -20,7 +20,7 @@ with_prefix() {
 }
 
 read_as_app() {
-  cd "$ROOT" && node --import tsx test/e2e/clients/empty-range-end.ts \
+  cd "$ROOT" && node test/e2e/clients/empty-range-end.ts \
     "$(address etcd1):2379" "test/lab/pki/$LAB/access/app" /app/key before own after
 }
 

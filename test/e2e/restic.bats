@@ -40,7 +40,7 @@ restore() { runbook 09-restore --confirm-cluster "$LAB" "$@"; }
 back_up() { on "$1" systemctl start etcd-backup etcd-backup-copy; }
 copies() { on etcd1 /opt/etcd/libexec/etcd-backup-copy restic snapshots --json --tag "verified${1:+,$1}" | grep -o short_id | wc -l; }
 lose_backups() { each sh -c 'rm -f /var/backups/etcd/*/*' && rm -rf "$FETCHED"; }
-program() { (cd "$ROOT" && node --import tsx test/lab/programs.ts "$@" | tail -n 1); }
+program() { (cd "$ROOT" && node test/lab/programs.ts "$@" | tail -n 1); }
 
 @test 'G5: members copy their backups over SFTP at the same time, and no secret is shown' {
   use_sftp restic

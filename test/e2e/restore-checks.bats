@@ -69,7 +69,7 @@ has_key() { [ "$(ctl etcd2 get "$1" --print-value-only)" = yes ]; }
 }
 
 @test "with expired CAs the survivor keeps running, and the advised rotation needs no quorum" {
-  (cd "$ROOT" && node --import tsx test/e2e/pki/expire-cas.ts "$INVENTORY")
+  (cd "$ROOT" && node test/e2e/pki/expire-cas.ts "$INVENTORY")
   for host in etcd1 etcd2 etcd3; do
     for file in client-ca.crt peer-ca.crt; do
       on "$host" tee "/etc/etcd/ssl/$file" <"$ROOT/test/lab/pki/$LAB/$file" >/dev/null

@@ -72,7 +72,7 @@ old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OL
 
 @test "F6: one command recovers the cluster after its CAs and certificates have expired" {
   lab_up "$LAB"
-  (cd "$ROOT" && node --import tsx test/e2e/pki/expiring-certificates.ts "$INVENTORY" 200)
+  (cd "$ROOT" && node test/e2e/pki/expiring-certificates.ts "$INVENTORY" 200)
   ends=$((SECONDS + 205))
   run runbook all --yes
   etcdctls etcd1 put /before yes

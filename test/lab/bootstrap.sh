@@ -21,10 +21,10 @@ elif [ -n "$why_no_lab" ]; then
     'To read a recorded run: docs/onboarding.md' \
     'To run the tests that need no lab, on Linux: npm test'
 fi
-command -v node >/dev/null || stop 'Node.js is missing. Install version 20.6 or newer, with npm, and run this again.'
-command -v npm >/dev/null || stop 'npm is missing. Install it (Debian: apt-get install npm) and run this again.'
+command -v node >/dev/null || stop 'Node.js is missing. Install version 26 or newer, with npm, and run this again.'
+command -v npm >/dev/null || stop 'npm is missing. Install it and run this again.'
 major=$(node -p 'process.versions.node.split(".")[0]')
-[ "$major" -ge 20 ] || stop "Node.js $(node --version) is too old. Install version 20.6 or newer and run this again."
+[ "$major" -ge 26 ] || stop "Node.js $(node --version) is too old. Install version 26 or newer and run this again."
 
 # The kernel releases the lock when this shell and its children exit.
 exec 9<.

@@ -30,6 +30,7 @@ const OFFERED = [
   'haproxy',
   'keepalived',
   'knot',
+  'libatomic1',
   'nftables',
   'prometheus',
   'prometheus-node-exporter',

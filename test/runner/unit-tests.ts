@@ -11,22 +11,10 @@ import { failedFiles, skipsIn, unitFailures } from './failures.ts'
 const OPTIONAL = ['needs haproxy', 'needs promtool']
 
 /** Every core is busy, and few functions are hot. So V8 collects garbage less often, and optimizes less. */
-const V8_FLAGS = [
-  '--max-semi-space-size=32',
-  '--single-threaded-gc',
-  '--no-turbo-inlining',
-  // Later versions lack this flag.
-  ...(process.version.startsWith('v20.') ? ['--interrupt-budget=600000'] : []),
-]
+const V8_FLAGS = ['--max-semi-space-size=32', '--single-threaded-gc', '--no-turbo-inlining']
 
 /** The start of the command that runs unit.ts. */
-export const NODE = [
-  process.execPath,
-  ...V8_FLAGS,
-  '--enable-source-maps',
-  '--import',
-  './test/runner/strip-types.js',
-]
+export const NODE = [process.execPath, ...V8_FLAGS]
 
 const testFiles = (path: string): string[] =>
   (statSync(path).isFile() ? [''] : readdirSync(path, { recursive: true }))

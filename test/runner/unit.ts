@@ -1,8 +1,8 @@
-import asyncHooks, { type AsyncHook, AsyncLocalStorage } from 'node:async_hooks'
+import asyncHooks, { type AsyncHook } from 'node:async_hooks'
 import fs, { mkdirSync, rmSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join, resolve } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MISSING_PKI } from '../unit/simulation/missing-pki.ts'
 
 // `unit.ts FILE…` runs test files in one process, because loading the modules takes most of the time.
@@ -29,16 +29,7 @@ asyncHooks.createHook = callbacks => {
   tracking = createHook(callbacks)
   return tracking
 }
-const { after, afterEach, describe } = await import('node:test')
-
-// An AsyncLocalStorage also tracks every promise, from its first use until it is disabled. A dry run uses one.
-const storages = new Set<AsyncLocalStorage<unknown>>()
-AsyncLocalStorage.prototype.run = new Proxy(AsyncLocalStorage.prototype.run, {
-  apply: (run, storage, words) => {
-    storages.add(storage)
-    return Reflect.apply(run, storage, words)
-  },
-})
+const { after, describe } = await import('node:test')
 
 const claims = process.env['UNIT_CLAIMS']
 delete process.env['UNIT_CLAIMS']
@@ -50,9 +41,6 @@ for (const [index, file] of process.argv.slice(2).entries()) {
   await new Promise<void>(done =>
     describe(file, async () => {
       after(() => done())
-      afterEach(() => {
-        for (const storage of storages) storage.disable()
-      })
       await import(resolve(file)).catch(error => {
         done()
         throw error

@@ -48,7 +48,7 @@ export function* chunksOf(path: string, onProgress: (bytes: number) => void = ()
   const buffer = Buffer.allocUnsafe(CHUNK)
   const handle = openSync(path, 'r')
   try {
-    for (let done = 0; ; ) {
+    for (let done = 0; ;) {
       const length = readSync(handle, buffer)
       if (!length) return
       yield buffer.subarray(0, length)

@@ -1,7 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { sync } from '../../../lib/resources/local-files.ts'
-import { groupBy } from '../../../lib/util/functions.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
@@ -58,7 +57,7 @@ export const clientFolders = (cluster: ClusterSpec): ClientFolder[] => {
   const directory = accessDirectory(cluster)
   let byOwner: Map<string, string[]> | undefined
   const previous = (user: string) => {
-    byOwner ??= groupBy(foldersIn(directory).sort(), ownerOf)
+    byOwner ??= Map.groupBy(foldersIn(directory).sort(), ownerOf)
     return (byOwner.get(user) ?? []).flatMap(name => (name === user ? [] : join(directory, name)))
   }
   return Object.entries(cluster.access ?? {}).map(([user, access]) => {

@@ -23,7 +23,7 @@ const [HANDSHAKE_RECORD, CERTIFICATE_REQUEST, SERVER_HELLO_DONE] = [22, 13, 14]
 /** Splits records or handshake messages. Each has its type first, and its length at the end of its header. */
 const framesIn = (bytes: Buffer, header: number, lengthSize: number) => {
   const frames: { type: number; body: Buffer }[] = []
-  for (let at = 0; at + header <= bytes.length; ) {
+  for (let at = 0; at + header <= bytes.length;) {
     const end = at + header + bytes.readUIntBE(at + header - lengthSize, lengthSize)
     frames.push({ type: bytes[at]!, body: bytes.subarray(at + header, end) })
     at = end

@@ -1,6 +1,6 @@
 import { gather } from '../../../lib/steps/facts.ts'
 import { except, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
-import { attempt, groupBy } from '../../../lib/util/functions.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 import { clientNames } from '../clients/access.ts'
 import { listEntry } from '../cluster/member-list.ts'
 import { type ClusterState, serving } from '../cluster/state.ts'
@@ -84,7 +84,7 @@ export const unownedCertificates = async (
     )
   }
 
-  const files = groupBy(
+  const files = Map.groupBy(
     usedPairs(state).map(({ file }) => file),
     ({ certificates }) => certificates[0]?.serialNumber,
   )
@@ -95,7 +95,7 @@ export const unownedCertificates = async (
       ({ kind, name }) => kind === 'client' || !unseen.includes(name),
     ),
   )
-  const current = groupBy(
+  const current = Map.groupBy(
     record.filter(
       one => !one.isRetired && !earlier.has(one) && (one.kind === 'client' || away.includes(one.name)),
     ),

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { attempt, groupBy } from '../../../lib/util/functions.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { clientCertificates, type Recorded } from './local-record.ts'
 
@@ -31,7 +31,7 @@ export const earlierCertificates = (
   }
 
   const ownerOf = ({ kind, name }: Recorded) => `${kind} ${name}`
-  const revocations = groupBy(
+  const revocations = Map.groupBy(
     record.filter(
       one => copied.has(one.serial) || (one.kind === 'client' && one.isRetired && issued.has(one.serial)),
     ),

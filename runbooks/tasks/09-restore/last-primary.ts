@@ -1,6 +1,5 @@
 import { failed } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
-import { groupBy } from '../../../lib/util/functions.ts'
 import { type ClientFolder, clientFolders, hasNodes } from '../../etcd/clients/access.ts'
 import { usesOtherEtcd } from '../../etcd/clients/nodes/endpoints.ts'
 import { findPatroniOn, readPostgres } from '../../etcd/clients/nodes/find-patroni.ts'
@@ -58,7 +57,7 @@ async function clustersOf(cluster: Cluster, folder: ClientFolder): Promise<Known
   // A node that cannot be read can have the primary of any cluster of this client.
   const all = await Promise.all(read).catch(() => [])
   const known = await Promise.all(
-    [...groupBy(all, ({ prefix }) => prefix)].map(async ([prefix, nodes]) => {
+    [...Map.groupBy(all, ({ prefix }) => prefix)].map(async ([prefix, nodes]) => {
       const primary = await lastPrimary(cluster, prefix, nodes)
       return primary && { folder, prefix, primary, replicas: nodes.filter(one => one !== primary) }
     }),

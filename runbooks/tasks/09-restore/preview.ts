@@ -1,6 +1,5 @@
 import { notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { type Cluster, reachable } from '../../../lib/steps/host.ts'
-import { groupBy } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
@@ -48,7 +47,7 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
   const restore = (name: string, ...words: string[]) =>
     runbookCommand('09-restore', '--snapshot', name, words)
   const rivals = rivalBackups(state, latest, copies)
-  const byName = groupBy(copies, ({ manifest }) => manifest.file)
+  const byName = Map.groupBy(copies, ({ manifest }) => manifest.file)
   const rows = copies
     .toSorted((a, b) => newestFirst(a.manifest, b.manifest))
     .flatMap(backup => {

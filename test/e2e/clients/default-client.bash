@@ -9,7 +9,7 @@ start_default_client() {
   stop_default_client
   rm -f "$(client_file log)"
   # bats does not exit while a process holds fd 3.
-  (cd "$ROOT" && exec node --import tsx test/e2e/clients/default-client.ts "${ENDPOINT#https://}" "$@") \
+  (cd "$ROOT" && exec node test/e2e/clients/default-client.ts "${ENDPOINT#https://}" "$@") \
     >"$(client_file log)" 2>&1 </dev/null 3>&- &
   echo $! >"$(client_file pid)"
   eventually 60 logged_since watching 0 || { cat "$(client_file log)" && false; }

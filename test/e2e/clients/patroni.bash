@@ -2,7 +2,7 @@
 #
 #   @test "…" { patroni_up "$folder"; runbook 04-cluster --yes; not_demoted; }
 
-patroni() { (cd "$ROOT" && node --import tsx test/reliability/clients/patroni-command.ts "$LAB" "$@" 3>&-); }
+patroni() { (cd "$ROOT" && node test/reliability/clients/patroni-command.ts "$LAB" "$@" 3>&-); }
 
 # patroni_up FOLDER [bookworm|sid]: the folder is like those of 13-client-access. The suite selects Patroni's version
 patroni_up() { patroni start "$1" "${2-bookworm}" && date +%s.%3N >"$BATS_FILE_TMPDIR/patroni-since"; }

@@ -8,7 +8,7 @@
 start_writing() {
   WRITER=$BATS_FILE_TMPDIR/writer
   rm -rf "$WRITER" && mkdir "$WRITER"
-  (cd "$ROOT" && exec node --import tsx test/reliability/load/command.ts write --hosts "$INVENTORY" --to "$WRITER" "$@") \
+  (cd "$ROOT" && exec node test/reliability/load/command.ts write --hosts "$INVENTORY" --to "$WRITER" "$@") \
     3>&- >"$WRITER/said" 2>&1 &
   echo $! >"$WRITER/pid"
   eventually 120 acknowledged_since 0 || { cat "$WRITER/said" && false; }

@@ -34,7 +34,7 @@ lab_up_with_sudo() {
 lab_down() { [ -n "${KEEP_LAB-}" ] || [ -z "${LAB-}" ] || lab down --name "$LAB"; }
 
 # available WORDS…: see test/lab/available.ts. Sets FOUND to the version, or fails and sets it to the reason
-available() { FOUND=$(cd "$ROOT" && set -o pipefail && node --import tsx test/lab/available.ts "$@" | tail -n 1); }
+available() { FOUND=$(cd "$ROOT" && set -o pipefail && node test/lab/available.ts "$@" | tail -n 1); }
 
 # needs WORDS…: the same, but it skips the test. In setup_file, it skips the file
 needs() { available "$@" || skip "$FOUND"; }

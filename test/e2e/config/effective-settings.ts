@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { createReadStream } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import minimist from 'minimist'
 import { $ } from 'zx'
 import { quote } from '../../../lib/util/quote.ts'
@@ -73,7 +73,7 @@ const etcd = binary(clusterOf('file', {}), 'etcd')
 assert.ok((await remote(`${etcd} --version`)).stdout.includes(version))
 
 await fc.assert(
-  fc.asyncProperty(anySettings(version), fc.constantFrom<TlsPhase>('plain', 'tls'), async (config, phase) => {
+  fc.property(anySettings(version), fc.constantFrom<TlsPhase>('plain', 'tls'), async (config, phase) => {
     const { stdout } = await remote(STYLE_NAMES.map(style => start(style, config, phase)).join(''))
     const [file, env, flags] = stdout
       .split(/^== .*$/m)

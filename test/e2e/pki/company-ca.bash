@@ -22,7 +22,7 @@ renewed_chain() { cat "company/$1-chain.pem"; }
 # expiring KEY SECONDS: reads a certificate that this key has signed, and prints it with an expiry after this time
 expiring() (
   key=$PWD/$1
-  cd "$ROOT" && node --import tsx test/e2e/pki/shorten.ts "$key" "$2"
+  cd "$ROOT" && node test/e2e/pki/shorten.ts "$key" "$2"
 )
 
 # old_chain KIND NAME SECONDS CHAIN…: as if the cluster had been set up with this chain, in which the CA NAME expires after this time

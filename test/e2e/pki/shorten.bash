@@ -1,7 +1,7 @@
 # Lets certificates expire sooner. They keep their key and their serial number. Needs lab.bash.
 
 # shortened CA SECONDS: reads a certificate from the client or peer CA, and prints it
-shortened() { (cd "$ROOT" && node --import tsx test/e2e/pki/shorten.ts "test/lab/pki/$LAB/$1-ca.key" "$2"); }
+shortened() { (cd "$ROOT" && node test/e2e/pki/shorten.ts "test/lab/pki/$LAB/$1-ca.key" "$2"); }
 
 # shorten_client NAME SECONDS
 shorten_client() {

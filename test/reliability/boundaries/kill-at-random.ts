@@ -66,7 +66,7 @@ const killInARow = async (
   suite: Pick<Suite, 'seed'>,
 ): Promise<Passed> => {
   const seen: Seen[] = []
-  for (let left = moments; left.length; ) {
+  for (let left = moments; left.length;) {
     const command = await reference.prepare()
     const result = await withClients(reference, command, suite.seed, async () => ({
       left: await killOnTheWay(reference, command, left),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { load } from '../../../runbooks/etcd/inventory/load.ts'
 import { example } from '../../docs/inventory-example.ts'
 import { usageError } from '../../unit/etcd/inventory/helper.ts'
@@ -114,7 +114,7 @@ export const inventoryCases = ({ quick, seed }: { quick: boolean; seed: number }
         assert.doesNotMatch(error, /[^\P{Cc}\n]/u)
       })
       try {
-        fc.assert(property, { seed, numRuns })
+        await fc.assert(property, { seed, numRuns })
       } finally {
         rmSync(folder, { recursive: true })
       }

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Result, resultReader } from '../../../lib/ssh/protocol.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
 import type { Case } from '../case.ts'
@@ -89,7 +89,7 @@ export const stringCases = ({ quick, seed }: { quick: boolean; seed: number }): 
     run: async () => {
       if (spawnSync(shell[0]!, ['-c', ':']).error) throw new Error(`${shell[0]} is not installed here`)
       const total = quick ? 500 : 10_000
-      await carried(shell, fc.sample(anyString, { seed, numRuns: total }))
+      await carried(shell, await fc.sample(anyString, { seed, numRuns: total }))
       return { note: `${total.toLocaleString('en')} strings, seed ${seed}` }
     },
   }))

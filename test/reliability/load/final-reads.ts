@@ -33,7 +33,7 @@ const readAll = async (
   const keys = new Map<string, Found>()
   const call = performance.now()
   let revision = 0
-  for (let from: string | undefined = prefix; from !== undefined; ) {
+  for (let from: string | undefined = prefix; from !== undefined;) {
     const body = {
       key: base64(from),
       range_end: base64(behind(prefix)),

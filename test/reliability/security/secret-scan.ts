@@ -123,7 +123,7 @@ export type Watched = {
 
 /** Scans all processes about once a millisecond, until the first stop. The secrets are given at the end. */
 export const watchProcesses = (): { stop: (needles: Needle[]) => Promise<Watched> } => {
-  const child = spawn('node', ['--import', 'tsx', `${ROOT}test/reliability/security/processes.ts`], {
+  const child = spawn('node', [`${ROOT}test/reliability/security/processes.ts`], {
     cwd: ROOT,
     stdio: ['pipe', 'pipe', 'inherit'],
   })

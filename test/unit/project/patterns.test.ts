@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { truncate } from '../../../lib/util/text.ts'
 import { filesIn, textOf } from './docs/files.ts'
 
 // A host or a client chooses the length of its text. So no pattern may take quadratic time.
@@ -67,12 +66,6 @@ const slowText = (pattern: RegExp): string | undefined => {
 test('the check finds a slow pattern', () => {
   const found = patternsIn(String.raw`[/^\d+%/, text.split(/\d+%/)]`)
   assert.deepEqual(found.map(slowText), [undefined, '"", then many "1"'])
-})
-
-test('a long text is segmented in parts, because Node 20 needs quadratic time for each part', t => {
-  const { mock } = t.mock.method(Intl.Segmenter.prototype, 'segment')
-  truncate('語'.repeat(5000), 80)
-  assert.ok(mock.calls.every(({ arguments: [text] }) => text.length <= 1000))
 })
 
 test('no pattern is slow on a long text', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 /** Unicode reserves 0x800 code points from here on for surrogates. */
 const SURROGATES = 0xd800

@@ -20,13 +20,7 @@ test('a file that fails does not stop the next files, and uncaught errors and sk
     writeFileSync(`${folder}/${at}.mjs`, `import { after, test } from 'node:test'\n${code}`)
     return `${folder}/${at}.mjs`
   })
-  const words = [
-    '--import',
-    './test/runner/strip-types.js',
-    '--test-reporter=tap',
-    'test/runner/unit.ts',
-    ...files,
-  ]
+  const words = ['--test-reporter=tap', 'test/runner/unit.ts', ...files]
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined }
   const { status, stdout, stderr } = spawnSync(process.execPath, words, { cwd: ROOT, env, encoding: 'utf8' })
   assert.equal(status, 1)
@@ -44,8 +38,8 @@ test('each process draws the same cases, and the command to repeat names only th
       `${folder}/${name}.test.ts`,
       `import { writeFileSync } from 'node:fs'
       import { test } from 'node:test'
-      import fc from '${import.meta.resolve('fast-check')}'
-      writeFileSync('${folder}/${name}', fc.sample(fc.nat()).join())
+      import * as fc from '${import.meta.resolve('fast-check')}'
+      writeFileSync('${folder}/${name}', (await fc.sample(fc.nat())).join())
       test('a', () => { if (${name === 'fails'}) throw new Error() })`,
     )
   const env = { ...process.env, KILL_AT: 'all' }

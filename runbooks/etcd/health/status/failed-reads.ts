@@ -132,11 +132,9 @@ export const isVerified = ({ kind, host }: Finding, { state, failures }: Reading
 
 /** One finding for each host and cause, because a failed disk breaks many paths. */
 export const failedReads = ({ state, failures }: Reading): Finding[] => {
-  const groups = new Map<string, FailedRead[]>()
-  for (const one of failures) {
-    const key = [one.host.name, one.problem.details.because, isInUse(one, state.members)].join()
-    groups.set(key, [...(groups.get(key) ?? []), one])
-  }
+  const groups = Map.groupBy(failures, one =>
+    [one.host.name, one.problem.details.because, isInUse(one, state.members)].join(),
+  )
   return [...groups.values()].map(group => {
     const { host, problem } = group[0]!
     const { because = problem.message, output, next } = problem.details

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { requireSameCluster, snapshotAt, snapshotHash } from '../../../../runbooks/etcd/backup/snapshot.ts'
@@ -40,14 +40,14 @@ test('a valid snapshot is read with or without a manifest', () => {
   assert.equal(read(valid).manifest, undefined)
 })
 
-test('any flipped bit and any truncation is detected', () => {
+test('any flipped bit and any truncation is detected', async () => {
   const isDetected = (at: number, bit: number) => {
     const flipped = Buffer.from(valid)
     flipped[at]! ^= 1 << bit
     refuses(() => read(flipped))
     refuses(() => read(valid.subarray(0, at)))
   }
-  fc.assert(fc.property(fc.nat(valid.length - 1), fc.nat(7), isDetected), { numRuns: 50 })
+  await fc.assert(fc.property(fc.nat(valid.length - 1), fc.nat(7), isDetected), { numRuns: 50 })
 })
 
 test('a chunk may end anywhere, also inside the checksum', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   hexId,
   parseEtcdJson,
@@ -17,8 +17,8 @@ const STATUS_35 =
 const MEMBERS =
   '{"header":{"cluster_id":17237436991929493444,"member_id":9372538179322589801,"raft_term":2},"members":[{"ID":9372538179322589801,"name":"etcd1","peerURLs":["http://10.0.0.11:2380"],"clientURLs":["http://10.0.0.11:2379"]},{"ID":1008624254187547310,"peerURLs":["http://10.0.0.12:2380"],"isLearner":true}]}'
 
-test('IDs above 2^53 are parsed exactly', () => {
-  fc.assert(
+test('IDs above 2^53 are parsed exactly', async () => {
+  await fc.assert(
     fc.property(
       fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
       fc.string({ unit: anyCodePoint }),

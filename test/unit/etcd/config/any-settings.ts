@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { configProblems } from '../../../../runbooks/etcd/inventory/etcd-keys.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 

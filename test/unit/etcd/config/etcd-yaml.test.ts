@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parse, stringify } from 'yaml'
 import { HEADER } from '../../../../lib/resources/files.ts'
 import { type Settings, TLS_PHASES, wantedSettings } from '../../../../runbooks/etcd/config/etcd-yaml.ts'
@@ -219,9 +219,9 @@ test('metrics stay on loopback without monitoring.from', () => {
   assert.equal(urls(1), 'http://0.0.0.0:2381')
 })
 
-test('any string survives a round trip through etcd.yaml', () => {
+test('any string survives a round trip through etcd.yaml', async () => {
   const text = fc.oneof(fc.string(), awkward, awkward)
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, fc.constantFrom(...VERSIONS), (token, value, version) => {
       const parsed = parse(render(cluster({ version, token, config: { metrics: value } }), 'tls'))
       assert.equal(parsed['initial-cluster-token'], token)

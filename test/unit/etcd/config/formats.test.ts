@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { HEADER } from '../../../../lib/resources/files.ts'
 import {
   commandOf,
@@ -25,8 +25,8 @@ test('words for ExecStart are escaped and quoted', () => {
   assert.equal(execWord('--x={"a": "\\"}'), '"--x={\\"a\\": \\"\\\\\\"}"')
 })
 
-test('any words survive a round trip through ExecStart', () => {
-  fc.assert(
+test('any words survive a round trip through ExecStart', async () => {
+  await fc.assert(
     fc.property(fc.array(awkward), words => {
       assert.deepEqual(execWords(words.map(execWord).join(' ')), words)
       const [line] = unitLines(`ExecStart=${['/x', ...words.map(execWord)].join(' \\\n  ')}\n`)
@@ -35,8 +35,8 @@ test('any words survive a round trip through ExecStart', () => {
   )
 })
 
-test('any value survives a round trip through an EnvironmentFile', () => {
-  fc.assert(
+test('any value survives a round trip through an EnvironmentFile', async () => {
+  await fc.assert(
     fc.property(awkward, awkward, (a, b) => {
       const text = `# x\nETCD_A=${environmentValue(a)}\n; y\nLANG=C\nETCD_B_C=${environmentValue(b)}\n`
       assert.deepEqual(readEnvironment(text), { a, 'b-c': b })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   type Flags,
   TLS_PHASES,
@@ -18,9 +18,9 @@ import { input, STYLE_NAMES, VERSIONS, written } from './fixture.ts'
 
 const read = (...args: Parameters<typeof written>): Flags => flagsIn(written(...args))!
 
-test('the three styles give etcd the same settings, in every version and phase', () => {
+test('the three styles give etcd the same settings, in every version and phase', async () => {
   for (const version of VERSIONS)
-    fc.assert(
+    await fc.assert(
       fc.property(anySettings(version), fc.constantFrom(...TLS_PHASES), (config, phase) => {
         const [file, env, flags] = STYLE_NAMES.map(style => read(style, phase, { version, config }))
         assert.deepEqual(env, flags)
@@ -118,10 +118,10 @@ test('in etcd.yaml, the layout and the settings of a join need no restart', () =
   assert.equal(effective('b: 1\na: {d: 1, c: [2]} # x\n'), effective('a:\n  c: [2]\n  d: 1\nb: 1'))
 })
 
-test('garbage on a host is only equal to itself and never throws', () => {
+test('garbage on a host is only equal to itself and never throws', async () => {
   const { effective } = STYLES.file
   assert.notEqual(effective('{'), effective('['))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: anyCodePoint }), text => {
       assert.equal(effective(text), effective(text))
       phaseOfFile(text)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { EtcdStyle } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { configProblems, keysOf } from '../../../../runbooks/etcd/inventory/etcd-keys.ts'
 import { loaded, withMembers } from './helper.ts'
@@ -156,11 +156,11 @@ test('a value of the wrong type or size is refused in every style', () => {
   assert.equal(errorOf({ 'heartbeat-interval': 250, 'election-timeout': 1250 }), '')
 })
 
-test('random settings never make the check throw', () => {
+test('random settings never make the check throw', async () => {
   const keys = fc.oneof(fc.string(), fc.constantFrom(...keysOf('3.6.14'), '__proto__', 'constructor'))
   const versions = fc.constantFrom('3.4.23', '3.5.33', '3.6.14', '3.7.4')
   const styles = fc.constantFrom<EtcdStyle>('file', 'env', 'flags')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(keys, fc.jsonValue()), versions, styles, (config, version, style) => {
       errorOf(config, version, style)
     }),

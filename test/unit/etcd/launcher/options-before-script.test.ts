@@ -10,7 +10,7 @@ import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
 const env = { ...process.env, PATH: `${root}bin:${process.env.PATH}` }
 const OWN = ['bin/zx']
-const PLAIN = ['--import', './test/runner/strip-types.js', 'node_modules/zx/build/cli.js']
+const PLAIN = ['node_modules/zx/build/cli.js']
 const start = (zx: string[], line: string, input = '') =>
   spawnSync(process.execPath, [...zx, ...line.split(' ')], { cwd: root, env, input, encoding: 'utf8' })
 

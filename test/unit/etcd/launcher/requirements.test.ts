@@ -12,8 +12,8 @@ const refuses = (words: string[], message: RegExp) => {
 
 test('an old Node.js is refused', () => {
   const preload = `${temporaryFolder()}/old.cjs`
-  writeFileSync(preload, "Object.defineProperty(process.versions, 'node', { value: '18.19.0' })")
-  refuses(['--require', preload, 'bin/zx'], /^Node\.js 18\.19\.0 is too old\. Install version 20/)
+  writeFileSync(preload, "Object.defineProperty(process.versions, 'node', { value: '25.9.0' })")
+  refuses(['--require', preload, 'bin/zx'], /^Node\.js 25\.9\.0 is too old\. Install version 26/)
 })
 
 test('a missing or outdated package is refused with npm ci', () => {

@@ -16,7 +16,7 @@ process.on('exit', () => console.error('probe: node-forge', Object.keys(require.
 
 test('a run reads no stack trace, and does not load node-forge before it issues a certificate', () => {
   const cwd = temporaryFolder()
-  writeFileSync(`${cwd}/probe.cjs`, `if (require('node:worker_threads').isMainThread) {${PROBE}}`)
+  writeFileSync(`${cwd}/probe.cjs`, PROBE)
   writeFileSync(`${cwd}/ssh`, '#!/bin/sh\nexit 255\n', { mode: 0o755 })
   writeFileSync(`${cwd}/hosts.yaml`, 'clusters: { demo: { members: { etcd1: 10.0.0.11 } } }')
   const words = ['--require', './probe.cjs', `${ROOT}bin/zx`, `${ROOT}runbooks/all.ts`, '--dry-run']

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Event, emitter } from '../../../../lib/output/events.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { commandLine, quote } from '../../../../lib/util/quote.ts'
@@ -26,8 +26,8 @@ const any = fc.string({ unit: anyCodePoint, maxLength: 40 }).map(text => text.re
 const words = fc.array(fc.oneof(any, nasty), { minLength: 1, maxLength: 40 })
 
 for (const shell of shells)
-  test(`any words reach the far side of ${shell.join(' ')} byte for byte, also in an assignment`, () => {
-    fc.assert(
+  test(`any words reach the far side of ${shell.join(' ')} byte for byte, also in an assignment`, async () => {
+    await fc.assert(
       fc.property(words, list => {
         assert.deepEqual(heard(shell, commandLine(['printf', '%s\\0', ...list])), bytes(list))
         const text = list.map(word => `x=${quote(word)}; printf '%s\\0' "$x"`).join('\n')

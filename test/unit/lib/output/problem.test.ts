@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { format, inspect } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { nearest } from '../../../../lib/errors/did-you-mean.ts'
 import { EXIT, type ExitCode, worst } from '../../../../lib/errors/exit-codes.ts'
 import { failed, Problem, toProblem } from '../../../../lib/errors/problem.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { anyCodePoint } from '../../simulation/code-points.ts'
 
-test('a secret shows itself nowhere but when it is revealed', () => {
-  fc.assert(
+test('a secret shows itself nowhere but when it is revealed', async () => {
+  await fc.assert(
     fc.property(
       // Its first letter appears nowhere else in the output.
       fc.string({ unit: anyCodePoint, minLength: 8 }).map(text => `§${text}`),

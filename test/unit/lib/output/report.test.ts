@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Event, Stamped } from '../../../../lib/output/events.ts'
 import { report } from '../../../../lib/output/report.ts'
 import { recorded, stepEnd } from './recorded.ts'
@@ -37,7 +37,7 @@ test('a report loads nothing and runs nothing', () => {
   assert.match(page, /default-src &#39;none&#39;|default-src 'none'/)
 })
 
-test('event text cannot inject tags or attributes', () => {
+test('event text cannot inject tags or attributes', async () => {
   const tags = (page: string): string[] => page.match(/<[^>]*>/g) ?? []
   const page = (text: string): string =>
     report(
@@ -61,7 +61,7 @@ test('event text cannot inject tags or attributes', () => {
     fc.constantFrom('<script>alert(1)</script>', '"><b>', "' onclick='", '&lt;', '</style><p>'),
     fc.string({ minLength: 1 }).map(text => `x${text.replaceAll('\n', '')}`),
   )
-  fc.assert(fc.property(nasty, text => assert.deepEqual(tags(page(text)), harmless)))
+  await fc.assert(fc.property(nasty, text => assert.deepEqual(tags(page(text)), harmless)))
 })
 
 test('the report marks an unfinished run', () => {

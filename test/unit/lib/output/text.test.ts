@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { unifiedDiff } from '../../../../lib/output/diff.ts'
 import { ago, bytes, displayWidth, listed, pad, plain, truncate, wrap } from '../../../../lib/util/text.ts'
 import { anyCodePoint } from '../../simulation/code-points.ts'
@@ -17,11 +17,11 @@ test('wide characters take two columns, combining marks none', () => {
     assert.equal(displayWidth(text), width, text)
 })
 
-test('truncated text fits its width, and is marked', () => {
+test('truncated text fits its width, and is marked', async () => {
   assert.equal(truncate('東京都', 4), '東…')
   assert.equal(truncate('etcd', 4), 'etcd')
   const text = fc.string({ unit: 'grapheme' }).map(plain)
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.integer({ min: 0, max: 30 }), (t, n) =>
       assert.ok(displayWidth(truncate(t, n)) <= n),
     ),
@@ -32,9 +32,9 @@ test('padding counts columns, not characters', () => {
   assert.equal(pad('東', 4), '東  ')
 })
 
-test('folding keeps every word and breaks none', () => {
+test('folding keeps every word and breaks none', async () => {
   const words = fc.array(fc.stringMatching(/^[a-z]{1,12}$/), { minLength: 1 }).map(w => w.join(' '))
-  fc.assert(
+  await fc.assert(
     fc.property(words, fc.integer({ min: 5, max: 40 }), (text, width) => {
       const lines = wrap(text, width)
       assert.equal(lines.join(' '), text)
@@ -43,9 +43,9 @@ test('folding keeps every word and breaks none', () => {
   )
 })
 
-test('text from a host can neither move the cursor nor recolour the terminal', () => {
+test('text from a host can neither move the cursor nor recolour the terminal', async () => {
   assert.equal(plain('\x1b[31mred\x1b[0m\x1b]0;title\x07 \r\b\ta\u202eb'), 'red   ab')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: anyCodePoint }), t =>
       assert.doesNotMatch(plain(t), /[\0-\x09\x0b-\x1f\x7f-\x9f]/),
     ),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Incoming, resultReader } from '../../../../lib/ssh/protocol.ts'
 import { anyCodePoint } from '../../simulation/code-points.ts'
 
@@ -42,8 +42,8 @@ const feed = (stream: Buffer, cuts: number[]) => {
 const answersOf = (items: Incoming[]) => items.filter(item => 'code' in item)
 const atOnce = { remoteMs: 0 }
 
-test('any chunking of a stream gives the same answers', () => {
-  fc.assert(
+test('any chunking of a stream gives the same answers', async () => {
+  await fc.assert(
     fc.property(pieces, fc.array(fc.nat(), { maxLength: 30 }), (list, cuts) => {
       const stream = Buffer.from(`banner\n@${NONCE} ready 1\n${list.map(wire).join('')}`)
       const found = feed(stream, cuts)
@@ -57,8 +57,8 @@ test('any chunking of a stream gives the same answers', () => {
   )
 })
 
-test('byte by byte, the output shown live is the beginning of the answer, in whole lines', () => {
-  fc.assert(
+test('byte by byte, the output shown live is the beginning of the answer, in whole lines', async () => {
+  await fc.assert(
     fc.property(text, stdout => {
       const stream = Buffer.from(`\n@${NONCE} ready 1\n${wire({ code: 0, stdout, stderr: '' })}`)
       const found = feed(stream, [...stream.keys()])
@@ -68,14 +68,14 @@ test('byte by byte, the output shown live is the beginning of the answer, in who
   )
 })
 
-test('binary output is passed on unchanged, in any chunking', () => {
+test('binary output is passed on unchanged, in any chunking', async () => {
   const content = fc.array(
     fc.oneof(
       fc.uint8Array(),
       text.map(one => Buffer.from(one)),
     ),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(piece, content, fc.array(fc.nat(), { maxLength: 30 }), (other, parts, cuts) => {
       const own = { ...other, stdout: '' }
       const [before, after] = [`${wire(other)}\n@${NONCE} binary\n`, wire(own) + wire(other)]

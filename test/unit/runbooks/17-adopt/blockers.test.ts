@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { chalk } from 'zx'
+import chalk from 'chalk'
 import { detailLines } from '../../../../lib/output/lines.ts'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { adviceText } from '../../simulation/advice.ts'

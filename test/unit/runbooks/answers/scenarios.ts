@@ -110,7 +110,6 @@ const withMemberList = (
 
 /** Kills a restore after the members have stopped. */
 const interrupt = async (w: Data) => {
-  // Without a message, Node 20 searches this file for the failed expression. That can take minutes.
   w.onRequest((_, { text }) => assert.ok(!text.includes('exchange_data'), 'interrupted'))
   await assert.rejects(w.restore(['--snapshot', 'latest']))
 }

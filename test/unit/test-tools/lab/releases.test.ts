@@ -45,7 +45,7 @@ for (const [inSid, expected] of Object.entries({ '3.5.36': /^3\.5\.36$/m, '3.6.1
     const script = `import * as lab from './test/lab/releases.ts'
       console.log((await lab.release()).version)
       console.log(await lab.newestPatch('3.5.26').catch(error => error.message))`
-    const { stdout } = spawnSync('node', ['--import', 'tsx', '--input-type=module', '-e', script], {
+    const { stdout } = spawnSync('node', ['--input-type=module', '-e', script], {
       cwd: ROOT,
       env,
     })

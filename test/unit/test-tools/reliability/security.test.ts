@@ -20,12 +20,12 @@ LISTEN 0 4096 *:2379 *:*
   assert.deepEqual(reachablePorts(sockets), [2379, 2380])
 })
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 const finderOf = (bytes: Buffer) => finder([{ name: 'secret', forms: formsOf(bytes) }])
 
-test('a secret is found in plain text, in hex, and in base64 at any offset', () => {
-  fc.assert(
+test('a secret is found in plain text, in hex, and in base64 at any offset', async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ minLength: 16, maxLength: 64 }),
       fc.uint8Array({ maxLength: 5 }),

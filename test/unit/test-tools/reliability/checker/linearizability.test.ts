@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { madeHistory } from '../../../../reliability/checker/generate.ts'
 import type { Operation } from '../../../../reliability/checker/history.ts'
 import { checkSample, linearizable } from '../../../../reliability/checker/linearizability.ts'
@@ -75,8 +75,8 @@ test('a search that takes too long is inconclusive', () => {
   assert.equal(linearizable([...many, read('nothing like it', 11, 12)], 50), undefined)
 })
 
-test('every history of a correct store is linearizable', () => {
-  fc.assert(
+test('every history of a correct store is linearizable', async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.integer({ min: 1, max: 8 }), (seed, clients) => {
       const { operations } = madeHistory(seed, { clients, operations: 80, keys: 1, unknown: 0.02 })
       const contended = operations.filter(({ key }) => key.includes('hot'))
