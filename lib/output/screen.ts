@@ -1,6 +1,14 @@
-import { stripVTControlCharacters } from 'node:util'
 import { Chalk } from 'chalk'
-import { displayWidth, duration, pad, plain, truncate, wrap, wrapAfter } from '../util/text.ts'
+import {
+  displayWidth,
+  duration,
+  pad,
+  plain,
+  truncate,
+  withoutEscapes,
+  wrap,
+  wrapAfter,
+} from '../util/text.ts'
 import { type Bar, barLine, barText } from './bar.ts'
 
 /** A place to print: process.stdout, or anything with `write`. */
@@ -77,7 +85,7 @@ export const shareScreen = (streams: Output[]): void => {
       if (!isRegionWriting) {
         eraseRegion()
         if (openLine.endsWith('\r') && !String(text).startsWith('\n')) write('\x1b[K')
-        const visible = stripVTControlCharacters(String(text))
+        const visible = withoutEscapes(String(text))
         if (visible) openLine = visible.slice(visible.lastIndexOf('\n') + 1).replace(/^ *\r$/, '')
       }
       return write(text, ...more)
@@ -111,7 +119,7 @@ export const region = (stream: Output) => {
       if (openLine) return
       erase()
       eraseRegion = erase
-      const bare = lines.map(line => stripVTControlCharacters(line))
+      const bare = lines.map(line => withoutEscapes(line))
       shown = bare.map(line => truncate(line, width))
       while (shown.length > 1 && rowsOf(shown, columns()) > (stream.rows ?? 24) - 2) shown.pop()
       write(shown.map((cut, at) => (cut === bare[at] ? lines[at] : cut)).join('\n'))

@@ -1,5 +1,3 @@
-import { stripVTControlCharacters } from 'node:util'
-
 /** `1 host`, `3 hosts` */
 export const count = (n: number, noun: string): string => `${n} ${noun}${Math.abs(n) === 1 ? '' : 's'}`
 export const days = (n: number): string => count(n, 'day')
@@ -61,12 +59,16 @@ export const bytes = (n: number): string => {
   return `${value < 10 && unit > 1 ? value.toFixed(1) : Math.round(value)} ${['B', 'kB', 'MB', 'GB', 'TB'][unit]}`
 }
 
+/** Removes the escape sequences of ECMA-48. Node's `stripVTControlCharacters` needs quadratic time for many `ESC ]`. */
+export const withoutEscapes = (text: string): string =>
+  text.replace(/(?:\x1b\[|\x9b)[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\x9c\n]*[\x07\x9c]?|\x1b[ -/]*[0-~]/g, '')
+
 /**
  * Makes text from a host safe for the terminal. Removes escape sequences and control characters, except newlines.
  * A tab becomes two spaces.
  */
 export const plain = (text: string): string =>
-  stripVTControlCharacters(text)
+  withoutEscapes(text)
     .replaceAll('\t', '  ')
     .replaceAll(/[\0-\x09\x0b-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g, '')
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { plain } from '../../../lib/util/text.ts'
 import { filesIn, textOf } from './docs/files.ts'
 
 // A host or a client chooses the length of its text. So no pattern may take quadratic time.
@@ -66,6 +67,11 @@ const slowText = (pattern: RegExp): string | undefined => {
 test('the check finds a slow pattern', () => {
   const found = patternsIn(String.raw`[/^\d+%/, text.split(/\d+%/)]`)
   assert.deepEqual(found.map(slowText), [undefined, '"", then many "1"'])
+})
+
+test('escape sequences without an end are removed in linear time', () => {
+  for (const part of ['\x1b]', '\x1b]0;a', '\x1b[1;', '\x9b1', '\x1b('])
+    assert.ok(!isQuadratic(length => plain(part.repeat(length / part.length))), JSON.stringify(part))
 })
 
 test('no pattern is slow on a long text', () => {

@@ -45,6 +45,7 @@ test('folding keeps every word and breaks none', async () => {
 
 test('text from a host can neither move the cursor nor recolour the terminal', async () => {
   assert.equal(plain('\x1b[31mred\x1b[0m\x1b]0;title\x07 \r\b\ta\u202eb'), 'red   ab')
+  assert.equal(plain('\x1b[?25l\x1b(B\x9b2J\x1b]8;;https://a\x1b\\link'), 'link')
   await fc.assert(
     fc.property(fc.string({ unit: anyCodePoint }), t =>
       assert.doesNotMatch(plain(t), /[\0-\x09\x0b-\x1f\x7f-\x9f]/),
