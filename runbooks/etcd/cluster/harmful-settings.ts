@@ -1,11 +1,12 @@
 import { resolve } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { asWord, isPath } from '../../../lib/steps/answers.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed } from '../../../lib/util/text.ts'
-import { commandOf, unitLines } from '../config/formats.ts'
+import { commandOf, parseConfig, unitLines } from '../config/formats.ts'
 import { dataLosingIn, dataLosses, type Harm, openings, otherDirectories } from '../config/harms.ts'
 import { STYLES } from '../config/styles.ts'
 import { configFile, dataDirectory, environmentFile, UNIT, unitFile } from '../inventory/paths.ts'
@@ -69,8 +70,11 @@ export const awaitsTakeover = async (member: Member): Promise<boolean> => {
   const keys = harmsOf(member).map(({ key }) => key)
   if (!keys.length || !keys.every(key => key.endsWith('-crl-file'))) return false
   if (settingsTexts[STYLES[style].path]!.includes(MANAGED) || foreignLines(member).length) return false
-  const running = (await readProcess(member))?.settings
+  const { settings: running, loaded } = (await readProcess(member)) ?? {}
   if (!running || differingKeys(running, member.settings!).length) return false
+  // The flags omit some nested keys, and those of the first start.
+  if (loaded && !isDeepStrictEqual(parseConfig(loaded), parseConfig(settingsTexts[configFile] ?? '')))
+    return false
   return keys.every(key => !running[key])
 }
 

@@ -112,12 +112,19 @@ describe('No run starts etcd with a harmful edit', () => {
     assert.deepEqual([await w.run(all), await findings(w)], [0, ''])
   })
 
-  test('a takeover does not roll back to a file that was edited after the start of etcd', async () => {
-    const w = await builtByHand()
-    edit(w, 2, add('snapshot-count: 7'))
-    await assert.rejects(w.run(cluster, ['--adopt'], withBadSetting(w)), { message: /^etcd2 did not accept/ })
-    assert.match(textOf(w, 2), /^# Managed by/)
-  })
+  for (const [key, change] of [
+    ['snapshot-count', add('snapshot-count: 7')],
+    ['discovery-srv', add('discovery-srv: example.com')],
+    ['allowed-cn', text => text.replace('client-transport-security:\n', '$&  allowed-cn: [other]\n')],
+  ] satisfies [string, Edit][])
+    test(`a takeover does not roll back to a file that got ${key} after the start of etcd`, async () => {
+      const w = await builtByHand()
+      edit(w, 2, change)
+      await assert.rejects(w.run(cluster, ['--adopt'], withBadSetting(w)), {
+        message: /^etcd2 did not accept/,
+      })
+      assert.match(textOf(w, 2), /^# Managed by/)
+    })
 
   test('a takeover repairs a member that did not start after its rollback', async () => {
     const w = await builtByHand()
