@@ -16,7 +16,7 @@ setup_file() {
   export SPARE VIRTUAL
   alter "/ $OPERATOR: /d; / etcd4: /d; /^    etcd:\$/a\\      config: { quota-backend-bytes: 40000000 }
     /^    loadBalancers:\$/i\\    virtualAddress: $VIRTUAL"
-  on $OPERATOR sh -c 'apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y bsd-mailx exim4 libatomic1 >/dev/null'
+  on $OPERATOR sh -c 'apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y libatomic1 >/dev/null'
   # As with nvm, only root's shell finds Node.js.
   on $OPERATOR install -D /dev/stdin /root/.nvm/bin/node <"$(command -v node)"
   # shellcheck disable=SC2016 # expands over there
@@ -45,6 +45,7 @@ setup_file() {
   on $OPERATOR install /dev/stdin /usr/bin/git <"$(command -v git)"
   # exim4 has only an init script, and the lab has masked the generator for those.
   on $OPERATOR rm /etc/systemd/system-generators/systemd-sysv-generator
+  on $OPERATOR sh -c 'DEBIAN_FRONTEND=noninteractive apt-get -qq install -y bsd-mailx exim4 >/dev/null'
   copy "$ROOT/test/lab" /srv/etcd "keys/$LAB"
   on $OPERATOR tee hosts.yaml <"$INVENTORY"
 }
