@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # The runs deliver the files of three kube-apiservers, while a client writes. The tests build on one another.
-# They need kube-apiserver in PATH, such as that of conda-forge's kubernetes-server.
+# They need kube-apiserver in /usr/local/bin, such as a link to that of conda-forge's kubernetes-server.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -16,7 +16,7 @@ PAIR=$PKI/apiserver-etcd-client
 address() { awk -v host="$1:" '$1 == host { print $2; exit }' "$THEIRS/machines"; }
 
 setup_file() {
-  command -v kube-apiserver || skip 'kube-apiserver is not in PATH'
+  command -v kube-apiserver || skip 'needs kube-apiserver in /usr/local/bin'
   lab_up e2e-deliver-kubernetes --members 4 --lbs 1
   export THEIRS=$LAB_KEYS/theirs FOLDER=$ROOT/test/lab/pki/$LAB/access/production
   mkdir "$THEIRS"
