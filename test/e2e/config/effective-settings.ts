@@ -58,6 +58,8 @@ rm -rf ${data}
 /** The configuration that etcd logs, without values that change at each start. */
 const said = (output: string): unknown[] =>
   output.split('\n').flatMap<unknown>(line => {
+    // This metric appears a moment after the start.
+    if (line.startsWith('metric etcd_cluster_version ')) return []
     if (/^(metric|etcd_)/.test(line)) return [line]
     if (!/"msg":"(starting an etcd server|configuring|starting with client TLS)/.test(line)) return []
     const { ts, caller, ...rest } = JSON.parse(line)
