@@ -40,6 +40,7 @@ const start = (style: EtcdStyle, config: Record<string, unknown>, phase: TlsPhas
   const cluster = clusterOf(style, config)
   const unit = STYLES.flags.render({ cluster, member, phase })
   const data = quote(`${dataDirectory(cluster, member)}/member`)
+  const metrics = `curl -s 127.0.0.1:${cluster.etcd.metricsPort}/metrics`
   return `
 rm -f /etc/etcd/etcd.yaml /etc/default/etcd
 printf %s ${quote(unit)} >/etc/systemd/system/etcd.service
@@ -49,7 +50,9 @@ systemctl daemon-reload
 echo '== ${style}'
 timeout 30 systemctl start etcd || { journalctl -u etcd -n 20 -o cat; exit 1; }
 journalctl "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value etcd)" -o cat
-curl -s 127.0.0.1:${cluster.etcd.metricsPort}/metrics | sed -n 's/^# TYPE /metric /p; /^etcd_server_quota/p'
+# This metric appears a moment after the start.
+timeout 30 sh -c 'until ${metrics} | grep -q ^etcd_cluster_version; do sleep 0.1; done' || { echo 'etcd has no cluster version' >&2; exit 1; }
+${metrics} | sed -n 's/^# TYPE /metric /p; /^etcd_server_quota/p'
 systemctl stop etcd
 rm -rf ${data}
 `
@@ -58,8 +61,6 @@ rm -rf ${data}
 /** The configuration that etcd logs, without values that change at each start. */
 const said = (output: string): unknown[] =>
   output.split('\n').flatMap<unknown>(line => {
-    // This metric appears a moment after the start.
-    if (line.startsWith('metric etcd_cluster_version ')) return []
     if (/^(metric|etcd_)/.test(line)) return [line]
     if (!/"msg":"(starting an etcd server|configuring|starting with client TLS)/.test(line)) return []
     const { ts, caller, ...rest } = JSON.parse(line)
