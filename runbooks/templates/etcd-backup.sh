@@ -13,7 +13,7 @@ CERTIFICATE=/etc/etcd/ssl/client/tls.crt
 KEY=/etc/etcd/ssl/client/tls.key
 SETTINGS='/etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service'
 COPY_STATE=/var/lib/etcd-backup-copy
-# {% # Such as /opt/etcd/3.7.4/etcdctl and /opt/etcd/3.7.4/etcdutl. etcd 3.4 restores with etcdctl. %}
+# {% # Such as /opt/etcd/3.7.5/etcdctl and /opt/etcd/3.7.5/etcdutl. etcd 3.4 restores with etcdctl. %}
 ETCDCTL={{etcdctl}}
 RESTORER={{restorer}}
 # {% # The defaults are 24 and 7. %}

@@ -2,7 +2,7 @@
 # Managed by etcd-runbooks. A change made here is undone by the next run.
 # etcdctl for the cluster {{cluster|raw}}, from {{member|raw}}. Your own options override these defaults.
 set -u
-# {% # Such as /opt/etcd/3.7.4/etcdctl, https://10.0.0.11:2379, and that URL of all members, with commas. %}
+# {% # Such as /opt/etcd/3.7.5/etcdctl, https://10.0.0.11:2379, and that URL of all members, with commas. %}
 etcdctl={{etcdctl}}
 here={{ownEndpoint}}
 all={{allEndpoints}}

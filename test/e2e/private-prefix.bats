@@ -40,6 +40,15 @@ answers() {
   [[ $output != *'after its own prefix'* ]]
 }
 
+@test "etcd 3.6.18 has the fix, and gets no warning" {
+  needs etcd 3.6.18
+  with_prefix "$FOUND"
+  run -0 read_as_app
+  [ "$output" = "$(answers own)" ]
+  run -0 runbook status
+  [[ $output != *'after its own prefix'* ]]
+}
+
 @test "the same requests read other keys from etcd 3.5.16, and runs and status warn" {
   with_prefix 3.5.16
   run -0 read_as_app

@@ -42,7 +42,7 @@ const options = asked(HELP, () => {
 $.cwd = ROOT
 
 /** The life cycle starts with this release, where its checksum is built in. */
-const UPGRADED = '3.6.17'
+const UPGRADED = '3.6.18'
 const isStandIn = Boolean(options.sha256)
 const version = options.etcd || DEFAULT_VERSION
 const arch = (await architecture()) as Architecture

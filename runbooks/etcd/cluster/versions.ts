@@ -1,7 +1,7 @@
 import { type Advice, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { prefixLeak } from '../inventory/prefix-leak.ts'
-import { compareVersions, DEFAULT_VERSION, minor } from '../inventory/releases.ts'
+import { prefixLeak, releaseWithoutLeak } from '../inventory/prefix-leak.ts'
+import { compareVersions, minor } from '../inventory/releases.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
 
 /** The newest running version of each minor version, in ascending order. */
@@ -77,9 +77,11 @@ export const wouldChangeVersion = (state: ClusterState, members: Member[]): Prob
 /** A warning while a member runs a version that leaks keys. If the inventory chooses such a version, it has its own warning. */
 export const leakingMembers = (state: ClusterState, hasAuth = state.authentication): Problem | undefined => {
   const isKnown = state.authentication && prefixLeak(state, state.etcd.version)
-  const leak = serving(state)
-    .map(({ status }) => prefixLeak(state, status!.version))
-    .find(Boolean)
-  if (!leak || !hasAuth || isKnown) return
-  return warning(leak, { next: `upgrade to etcd ${minor(DEFAULT_VERSION)}: see docs/runbooks/10-upgrade.md` })
+  const version = serving(state)
+    .map(({ status }) => status!.version)
+    .find(one => prefixLeak(state, one))
+  if (!version || !hasAuth || isKnown) return
+  return warning(prefixLeak(state, version)!, {
+    next: `upgrade to etcd ${releaseWithoutLeak(version)}: see docs/runbooks/10-upgrade.md`,
+  })
 }

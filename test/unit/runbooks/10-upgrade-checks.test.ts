@@ -24,8 +24,8 @@ const paths: [running: string, wanted: string, back: boolean, refusal?: RegExp][
   ['3.5.33', '3.6.17', false],
   ['3.5.33 3.6.17', '3.6.17', false],
   ['3.6.17', '3.6.17', false],
-  ['3.4.23', '3.7.4', false, /go through 3.5.36 and 3.6.17: set etcd.version to 3.5.36/],
-  ['3.5.25 3.5.33', '3.6.17', false, /3.5.25 is too old.*3.5.36, and run:\nzx runbooks\/all.ts/],
+  ['3.4.23', '3.7.4', false, /go through 3.5.37 and 3.6.18: set etcd.version to 3.5.37/],
+  ['3.5.25 3.5.33', '3.6.17', false, /3.5.25 is too old.*3.5.37, and run:\nzx runbooks\/all.ts/],
   ['3.6.10', '3.7.4', false, /3.6.10 is too old/],
   ['3.6.17', '3.5.33', false, /which is older.*10-upgrade.ts --back/s],
   ['3.6.17 3.6.14', '3.6.14', false, /which is older.*10-upgrade.ts --back/s],
@@ -36,7 +36,7 @@ const paths: [running: string, wanted: string, back: boolean, refusal?: RegExp][
   ['3.5.33', '3.5.33', true],
   ['3.5.33 3.6.17', '3.4.45', true, /still run etcd 3.5.33/],
   ['3.5.33', '3.4.45', true, /3.5.33 cannot be downgraded.*discards all later writes.*another etcd version/s],
-  ['3.7.4', '3.5.33', true, /3.7.4 cannot be downgraded.*3.6.17 first/],
+  ['3.7.4', '3.5.33', true, /3.7.4 cannot be downgraded.*3.6.18 first/],
   ['3.5.33', '3.6.17', true, /--back needs an older etcd.version/],
 ]
 for (const [versions, version, back, refusal] of paths)
