@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { refused, usage } from '../../../lib/errors/problem.ts'
 import { asName, hasForm, isPath, VERSION } from '../../../lib/steps/answers.ts'
@@ -11,7 +11,7 @@ import { commandOf } from '../config/formats.ts'
 import { type Architecture, archiveName, expectedSha256 } from '../inventory/checksums.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { binary, unitFile } from '../inventory/paths.ts'
-import { supports } from '../inventory/releases.ts'
+import { compareVersions, minor, supports } from '../inventory/releases.ts'
 import { BINARIES } from './manifest.ts'
 
 /** The architectures of etcd's releases, by the output of `uname -m`. */
@@ -50,11 +50,13 @@ export const archiveFor = async (host: Host) => {
   const { etcd, install } = host.cluster
   const architecture = await architectureOf(host)
   const sites = install.from === 'push' ? [] : [install.url, install.fallbackUrl]
+  const sha256 = expectedSha256(host.cluster, architecture)
+  const local = install.from === 'push' ? localArchive(host.cluster, architecture) : ''
   return {
     name: archiveName(etcd.version, architecture),
-    sha256: expectedSha256(host.cluster, architecture),
+    sha256,
     urls: sites.flatMap(site => (site ? archiveUrl(site, etcd.version, architecture) : [])),
-    local: upload(() => readFileSync(localArchive(host.cluster, architecture))),
+    local: upload(() => readFileSync(local)),
     folder: `etcd-v${etcd.version}-linux-${architecture}`,
   }
 }
@@ -74,13 +76,20 @@ const localArchive = ({ etcd, install }: ClusterSpec, architecture: Architecture
   })
 }
 
+/** The members may still have an earlier patch release. Most runs then need no other archive. */
+const hasEarlierArchive = ({ etcd, install }: ClusterSpec): boolean =>
+  (attempt(() => readdirSync(install.archives)) ?? []).some(name => {
+    const version = /^etcd-v([\d.]+)-linux-/.exec(name)?.[1]
+    return version && minor(version) === minor(etcd.version) && compareVersions(version, etcd.version) < 0
+  })
+
 /** @throws Problem exit 2 unless some architecture has a known SHA-256 and, for `install.from: push`, a local archive */
 export const requireArchive = (cluster: ClusterSpec): void => {
   const { from } = cluster.install
   if (from === 'package') return
   const requireFor = (architecture: Architecture) => {
     const sha256 = expectedSha256(cluster, architecture)
-    return from === 'push' ? localArchive(cluster, architecture) : sha256
+    return from === 'push' && !hasEarlierArchive(cluster) ? localArchive(cluster, architecture) : sha256
   }
   if (![...ARCHITECTURES.values()].some(one => attempt(() => requireFor(one)))) requireFor('amd64')
 }

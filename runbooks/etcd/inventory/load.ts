@@ -11,12 +11,20 @@ import { reporterFor } from './checks/reporter.ts'
 import { SETTINGS_CHECKS } from './checks/settings.ts'
 import { TOPOLOGY_CHECKS } from './checks/topology.ts'
 import { type ClusterSpec, clusterOf } from './cluster.ts'
-import { addError, sourceOf, throwIfInvalid } from './errors.ts'
+import { addError, has, sourceOf, throwIfInvalid } from './errors.ts'
+import { checkVersion, releaseOf } from './releases.ts'
 import { inventory } from './schema/inventory.ts'
 import { parse } from './yaml.ts'
 
 const FIRST_INVENTORY =
   'clusters: { demo: { members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 } } }'
+
+/** Without `etcd.version`, the version is that of `install.packageVersion`, or else the default. */
+const withoutVersion = (spec: ClusterSpec): ClusterSpec => {
+  const version = releaseOf(spec.install.packageVersion ?? '')
+  if (checkVersion(version).refuse) return { ...spec, hasDefaultVersion: true }
+  return { ...spec, etcd: { ...spec.etcd, version } }
+}
 
 /** Like `load`, for a text. `file` is used for messages and relative paths. */
 export const read = (text: string, file: string): ClusterSpec[] => {
@@ -27,9 +35,10 @@ export const read = (text: string, file: string): ClusterSpec[] => {
   const source = sourceOf(name, directory, text)
   const input = inventory.read(parse(source), { source, path: [] })
   throwIfInvalid(source)
-  const all = Object.entries(input.clusters).map(([name, cluster]) =>
-    clusterOf(name, cluster, { file: path, directory }),
-  )
+  const all = Object.entries(input.clusters).map(([name, cluster]) => {
+    const spec = clusterOf(name, cluster, { file: path, directory })
+    return has({ source, path: ['clusters', name, 'etcd', 'version'] }) ? spec : withoutVersion(spec)
+  })
   if (!all.length)
     addError({ source, path: [] }, `there are no clusters. Start with this line: ${FIRST_INVENTORY}`)
   for (const cluster of all)

@@ -30,7 +30,7 @@ const sha256: typeof sums = {
 export const etcd = section({
   version: {
     about:
-      'Full etcd version. A new patch release is rolled out one member at a time. For a new minor version, use 10-upgrade.',
+      'Full etcd version. all.ts rolls out a new patch release, one member at a time. For a new minor version, use 10-upgrade.',
     type: text(`a version such as ${DEFAULT_VERSION}`, undefined, version =>
       version.replace(/^v(?=\d)/i, ''),
     ),
@@ -175,7 +175,8 @@ export const install = section({
     example: ['etcd-server', 'etcd-client'],
   },
   packageVersion: {
-    about: 'For package: full package version. Default: the newest package of `etcd.version`.',
+    about:
+      'For package: full package version. It also replaces the default of `etcd.version`. Default: the newest package of `etcd.version`.',
     type: text('a package version such as 3.4.23-4+b4', /^[0-9][A-Za-z0-9.+:~_-]*$/),
     example: '3.4.23-4+b4',
   },

@@ -67,9 +67,7 @@ test('a missing, truncated or different manifest reinstalls the release', async 
 })
 
 test('an archive to push that is missing here is a usage error that names it', async () => {
-  const due = await change({}, { from: 'push', archives: '/nowhere', url: 'https://mirror' })
-  const [archive] = render(due!.script!).uploads.values()
-  await assert.rejects(async () => archive!.read(), {
+  await assert.rejects(change({}, { from: 'push', archives: '/nowhere', url: 'https://mirror' }), {
     exit: 2,
     message: '/nowhere/etcd-v3.5.33-linux-amd64.tar.gz is missing',
     details: {

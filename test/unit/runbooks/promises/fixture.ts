@@ -67,6 +67,7 @@ export const statusOf = async (etcd2: Overrides, lockHolder?: string) => {
 export const withEtcd = (spec: ClusterSpec, etcd: Partial<ClusterSpec['etcd']>): ClusterSpec => ({
   ...spec,
   etcd: { ...spec.etcd, ...etcd },
+  ...(etcd.version && { hasDefaultVersion: false }),
 })
 
 /** The inventory with a setting that restarts every member. */
