@@ -5,13 +5,12 @@ import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
 import datadir, { createDataDirectories } from './03-datadir.ts'
-import startCluster from './04-cluster.ts'
+import startCluster, { unfitForAuth } from './04-cluster.ts'
 import pki, { installCertificates } from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy, { confirmLostServices } from './07-haproxy.ts'
 import backup, { formerDirectory } from './08-backup.ts'
-import clientAccess from './13-client-access.ts'
-import { clientNames, recordedClients } from './etcd/clients/access.ts'
+import { clientNames } from './etcd/clients/access.ts'
 import { endpointsOf } from './etcd/clients/configuration.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { inspect, isInFormedCluster } from './etcd/cluster/state.ts'
@@ -25,10 +24,10 @@ import { advertisedAddresses } from './etcd/pki/advertised.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { correctSettings } from './etcd/service/correct-settings.ts'
 import {
-  accessNotApplied,
+  applyAccess,
+  authNotApplied,
   checkClientCertificates,
   checkOwners,
-  managesClients,
   revokeReplacedMachines,
 } from './tasks/all/access.ts'
 import { confirmNewClientPort } from './tasks/all/ports.ts'
@@ -82,7 +81,7 @@ export default runbook(
     const formed = (await inspect(cluster)).members.filter(isInFormedCluster)
     const isNew = !formed.length
     const hadTls = !isNew && formed.every(({ tlsPhase }) => tlsPhase === 'tls')
-    await stopIf(formerDirectory(run))
+    await stopIf(formerDirectory(run), isNew && unfitForAuth(cluster))
     await confirmNewClientPort(run)
 
     await include(preflight, { membersWillStart: true })
@@ -107,10 +106,7 @@ export default runbook(
     await include(haproxy)
     await include(backup)
     await revokeReplacedMachines(run)
-    if (await managesClients(cluster)) {
-      await run.prepare(clientAccess)
-      await include(clientAccess)
-    }
+    await applyAccess(run) // 13-client-access
     // The firewall needed its rules for the old ports and addresses until now.
     if (hasOldRules) await include(preflight)
 
@@ -118,8 +114,8 @@ export default runbook(
     await report(isNew && !options.dryRun && firstSteps(cluster), !hadTls && missingAuth(cluster))
     await summary(() => memberTable(cluster))
     // 13-client-access cannot run before TLS is on. This check comes last, so it does not block the copy of pki/.
-    if (hadTls && clientNames(cluster).length)
-      run.atEnd(() => check('Check that client access matches the inventory', accessNotApplied(cluster)))
+    if (hadTls)
+      run.atEnd(() => check('Check that authentication matches the inventory', authNotApplied(cluster)))
     remindOfTargets(cluster)
     run.atEnd(checkOwners)
     if (clientNames(cluster).length) run.atEnd(checkClientCertificates)
@@ -136,11 +132,9 @@ function firstSteps(cluster: Cluster) {
   return [
     reminderToBackUpPki(cluster),
     notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}`, {
-      next: !recordedClients(cluster).length && [
-        cluster.access
-          ? 'Give the clients their certificates:'
-          : 'Each client needs a certificate. List the clients under access in the inventory, then run:',
-        runbookCommand('13-client-access'),
+      next: !clientNames(cluster).length && [
+        'Each client needs a certificate and a user. List the clients under access in the inventory, then run:',
+        runbookCommand('all'),
       ],
     }),
   ]

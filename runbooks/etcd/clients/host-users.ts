@@ -3,6 +3,7 @@ import { type Advice, refused, runbookCommand } from '../../../lib/errors/proble
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import { hostsOf } from '../inventory/cluster.ts'
+import { pair } from '../inventory/paths.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { inspectCertificate } from '../pki/certificate.ts'
 import { installedCertificates } from '../pki/host-certificates.ts'
@@ -47,6 +48,18 @@ export const refusalForUserName = async (certificates: HostName[], users: string
     because: `with authentication on, ${who} has the rights of that user, without a password`,
     next: await howToSeparate(host, commonName),
   })
+}
+
+/** etcd would refuse each command of the admin, also `auth disable`. */
+export const adminWithoutName = (certificate: string) =>
+  refused(`Authentication would lock out the admin: ${certificate} has no common name`, {
+    because: 'etcd uses the common name as the user name',
+    next: 'put an admin certificate with the common name root into pki.from: see “The directory” in docs/own-certificates.md. Then run all.ts',
+  })
+
+export const installedAdminWithoutName = async (member: Host) => {
+  const admin = inspectCertificate((await member.text(pair('client').certificate)) ?? '')
+  return admin && !admin.commonName && adminWithoutName(`the admin certificate of ${member.name}`)
 }
 
 const howToSeparate = async ({ cluster, role }: Host, name: string): Promise<Advice> => {

@@ -108,7 +108,7 @@ export const isAuthEnabled = async (member: Host): Promise<boolean | undefined> 
   return state === 'on' || state === 'off' ? state === 'on' : undefined
 }
 
-/** Whether the inventory asks for authentication. */
+/** Whether the clients of the inventory need authentication. Without clients, an existing cluster may still lack it. */
 export const wantsAuth = (cluster: ClusterSpec): boolean =>
   cluster.authentication && clientNames(cluster).length > 0
 
@@ -128,19 +128,27 @@ export const unknownAuth = async (member: Host): Promise<Problem> =>
 
 /** A warning unless authentication is on as the inventory asks. A restore or `etcdctl auth disable` switches it off. */
 export const missingAuth = async (cluster: Cluster): Promise<Problem | undefined> => {
-  const [member] = wantsAuth(cluster) ? serving(await inspect(cluster)) : []
+  const [member] = cluster.authentication ? serving(await inspect(cluster)) : []
   if (!member) return
   const isEnabled = await isAuthEnabled(member)
   if (isEnabled) return
-  return isEnabled === undefined
-    ? unknownAuth(member)
-    : warning(
-        'Authentication is off, although the inventory lists clients. Every certificate has full access',
-        {
-          kind: 'authentication-off',
-          next: ['switch it on:', runbookCommand('13-client-access')],
-        },
-      )
+  const kind = 'authentication-off'
+  if (wantsAuth(cluster))
+    return isEnabled === undefined
+      ? unknownAuth(member)
+      : warning(
+          'Authentication is off, although the inventory lists clients. Every certificate has full access',
+          { kind, next: ['switch it on:', runbookCommand('13-client-access')] },
+        )
+  // Plain http and a state that cannot be read have their own findings.
+  if (isEnabled === undefined || member.tlsPhase !== 'tls') return
+  return warning('Authentication is off, so every certificate can read and delete all keys', {
+    kind,
+    next: [
+      'list each client under access in the inventory. Then switch it on:',
+      runbookCommand('13-client-access'),
+    ],
+  })
 }
 
 /** Valid certificates in the PKI directory that authentication would lock out. */

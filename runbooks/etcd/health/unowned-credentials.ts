@@ -175,7 +175,11 @@ const ignoredCrl = (state: ClusterState) => {
 const memberWithAuth = async (state: ClusterState) => {
   const [member] = serving(state)
   if (!member || member.tlsPhase === 'plain') return
-  const isEnabled = await isAuthEnabled(member)
+  // Authentication is usually on, so the users share this round trip. `readUsers` reports an error.
+  const [isEnabled] = await Promise.all([
+    isAuthEnabled(member),
+    state.authentication && readUsersAndRoles(member).catch(() => {}),
+  ])
   // For an inventory with clients, `missingAuth` reports this.
   if (isEnabled === undefined && !wantsAuth(state)) {
     const { message, details } = await unknownAuth(member)

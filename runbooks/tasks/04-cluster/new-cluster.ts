@@ -1,5 +1,5 @@
 import { runbookCommand } from '../../../lib/errors/advice.ts'
-import { failed, notice, Problem, refused, stopIf } from '../../../lib/errors/problem.ts'
+import { failed, notice, refused, stopIf } from '../../../lib/errors/problem.ts'
 import { compare, type ResourcesOf, scriptOf } from '../../../lib/steps/ensure.ts'
 import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { RESTART_TIMEOUT } from '../../../lib/steps/rolling-restart.ts'
@@ -8,9 +8,6 @@ import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import preflight, { lacksNamesOrFirewall } from '../../00-preflight.ts'
 import pki from '../../05-pki.ts'
-import { reapplyAccess } from '../../13-client-access.ts'
-import { recordedClients } from '../../etcd/clients/access.ts'
-import { wantsAuth } from '../../etcd/clients/users.ts'
 import { recordBootstrap } from '../../etcd/cluster/bootstrap-record.ts'
 import {
   bootstrapToken,
@@ -25,6 +22,7 @@ import { bootstrapMarker, unitFile, walFilesDirectory } from '../../etcd/invento
 import { requestToken } from '../../etcd/service/discovery.ts'
 import { updatePeerUrls } from '../../etcd/service/peer-urls.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
+import { getsAuth, unfitForAuth } from './authentication.ts'
 import { checkMembers, checkSettings } from './checks.ts'
 import { checkBeforeRestarts, wouldBootstrap } from './guards.ts'
 import { installDiscoveryCertificates, safeRestartPlan } from './settings.ts'
@@ -38,6 +36,7 @@ export async function checkHosts(run: Run<'plaintext' | 'new-cluster' | 'restart
   await checkMembers(run)
   if (run.options.own.has('restart')) await stopIf(wouldBootstrap(run, '--restart'))
   if (await lacksCertificates(run)) await run.prepare(pki)
+  if (await getsAuth(run)) await stopIf(unfitForAuth(run.cluster))
 
   // The checks of 00-preflight leave no trace on the hosts, so they can run a second time here.
   if (run.hasIncluded(preflight)) return
@@ -66,7 +65,7 @@ export async function confirmIfDataWasLost(run: Run<'plaintext' | 'new-cluster'>
   if (!loss) return
   await announceDependentUnits(run, run.members, '“Nothing is left” in docs/restore.md')
   await run.agreeByName(`${[loss.message, loss.details.because].filter(Boolean).join(': ')}.
-The new cluster has no keys, and its backups will replace the old backups on the members.${wantsAuth(run.cluster) ? '\nIt gets the users of the inventory, and authentication is switched on.' : ''}`)
+The new cluster has no keys, and its backups will replace the old backups on the members.${(await getsAuth(run)) ? '\nIt gets the users of the inventory, and authentication is switched on.' : ''}`)
   await checkMembers(run)
   await checkSettings(run)
 }
@@ -158,24 +157,6 @@ export async function recordNewCluster(run: Run) {
 async function noLeader(host: Host) {
   const { status } = await inspectMember(host)
   if (!status) return failed(`${host.name} has no leader`, { next: runbookCommand('status') })
-}
-
-/** A cluster that replaces a lost one has clients, but no users. The rest of the run does not depend on them. */
-export async function applyAccessAgain(run: Run<'new-cluster'>) {
-  const { cluster, options } = run
-  // An interrupted bootstrap also resumes without the option.
-  const isReplacement = options.own.has('new-cluster') || recordedClients(cluster).length > 0
-  if (!isReplacement || !wantsAuth(cluster)) return
-  if (options.dryRun)
-    return run.report(
-      notice('The run then applies access from the inventory: users, rights and authentication'),
-    )
-  const problem = await reapplyAccess(run)
-  if (!problem) return
-  const state = 'the new cluster serves, but every certificate may have full access'
-  const fail = () => stopIf(new Problem(problem.exit, problem.message, { ...problem.details, state }))
-  // The second call puts this behind all other last steps.
-  run.atEnd(() => run.atEnd(fail))
 }
 
 /** Members restart only if they were started by an interrupted run, and the inventory has changed since then. */

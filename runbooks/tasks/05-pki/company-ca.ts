@@ -1,7 +1,7 @@
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { wantsAuth } from '../../etcd/clients/users.ts'
-import { inspect } from '../../etcd/cluster/state.ts'
+import { inspect, isInFormedCluster } from '../../etcd/cluster/state.ts'
 import { hasAuthOverTls, installedCompanyRoot, LIST_CLIENTS } from '../../etcd/health/company-root.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { caPaths, isExternalCa, loadCa } from '../../etcd/pki/ca.ts'
@@ -46,8 +46,10 @@ export async function wouldOpenToCompany({ name, cluster }: Run): Promise<Proble
   if (!root?.isTrusted || (await installedCompanyRoot(cluster))) return
   const recorded = new Set(recordFile(cluster).map(({ serial }) => serial))
   if (currentCas(cluster).every(({ name, serial }) => name !== 'client' || recorded.has(serial))) return
-  const hasAuth = await hasAuthOverTls(await inspect(cluster))
-  if (hasAuth ?? wantsAuth(cluster)) return
+  const state = await inspect(cluster)
+  const hasAuth = await hasAuthOverTls(state)
+  const isNew = !state.members.some(isInFormedCluster)
+  if (hasAuth ?? (isNew ? cluster.authentication : wantsAuth(cluster))) return
   return refused(
     `Without authentication, every certificate below the root CA “${root.name}” could delete all keys`,
     {
@@ -56,7 +58,7 @@ export async function wouldOpenToCompany({ name, cluster }: Run): Promise<Proble
       next:
         hasAuth === undefined
           ? [
-              LIST_CLIENTS,
+              isNew ? 'remove authentication: false from the inventory.' : LIST_CLIENTS,
               'Or remove pki.from and pki.clientCa, and the run creates its own CAs. Then run this again.',
             ]
           : [

@@ -1,10 +1,9 @@
-import { notice, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { notice, type Problem, warning } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { cannotReapplyAccess, reapplyAccess } from '../../13-client-access.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { MARK_RESTORED_ACCESS } from '../../etcd/clients/restored.ts'
 import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
-import { etcdctlOn } from '../../etcd/install/etcdctl-wrapper.ts'
 import type { RestoreRun } from './options.ts'
 import type { RestoreMarker } from './progress.ts'
 
@@ -29,12 +28,12 @@ export async function bringsBackAccess(cluster: Cluster): Promise<Problem> {
   })
 }
 
-/** Without `access`, the runbooks cannot switch authentication on again. Only a manifest shows the state in a snapshot. */
+/** With `authentication: false`, no run switches it on again. Only a manifest shows the state in a snapshot. */
 export async function endsAuth(
   { cluster }: RestoreRun,
   { manifest }: Snapshot,
 ): Promise<Problem | undefined> {
-  if (manifest?.authentication || wantsAuth(cluster) || !(await clusterHasAuth(cluster))) return
+  if (manifest?.authentication || cluster.authentication || !(await clusterHasAuth(cluster))) return
   return warning(
     manifest?.authentication === false
       ? 'This snapshot has authentication off, so every certificate gets full access'
@@ -42,10 +41,20 @@ export async function endsAuth(
   )
 }
 
-/** With this marker file, status fails until a run has applied `access`. Returns whether the file is needed. */
-export async function markOldAccess({ cluster, change }: RestoreRun, members: Host[]): Promise<boolean> {
+/** Whether the restored users or the state of authentication can differ from the inventory. */
+async function needsAccess(cluster: Cluster, hadAuth?: boolean): Promise<boolean> {
+  if (!cluster.access) return Boolean(hadAuth) && cluster.authentication && !(await clusterHasAuth(cluster))
   // The snapshot can switch authentication on.
-  if (!cluster.access || (!cluster.authentication && (await clusterHasAuth(cluster)) === false)) return false
+  return cluster.authentication || (await clusterHasAuth(cluster)) !== false
+}
+
+/** With this marker file, status fails until a run has applied `access`. Returns whether the file is needed. */
+export async function markOldAccess(
+  { cluster, change }: RestoreRun,
+  members: Host[],
+  hadAuth?: boolean,
+): Promise<boolean> {
+  if (!(await needsAccess(cluster, hadAuth))) return false
   await change(
     'Record that the users are those of the snapshot',
     members,
@@ -60,19 +69,6 @@ export async function applyAccess(
   members: Host[],
   { hadAuth }: RestoreMarker,
 ): Promise<Problem | undefined> {
-  const { cluster, options } = run
-  const isMarked = await markOldAccess(run, members)
-  if (options.dryRun) return
-  const problem = isMarked ? await reapplyAccess(run, hadAuth) : undefined
-  if (problem || !hadAuth || !cluster.authentication || (await clusterHasAuth(cluster))) return problem
-  return refused(
-    'Authentication was on before the restore, and is off now. Every certificate has full access',
-    {
-      because: 'the inventory lists no clients under access, so the run cannot create their users',
-      next: [
-        'create root and the other users again. Then switch authentication on:',
-        etcdctlOn(members[0]!, 'auth', 'enable'),
-      ],
-    },
-  )
+  const isMarked = await markOldAccess(run, members, hadAuth)
+  return isMarked && !run.options.dryRun ? reapplyAccess(run, hadAuth) : undefined
 }

@@ -3,7 +3,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { clientNames } from '../../etcd/clients/access.ts'
 import { installedNames, providedNames, refusalForUserName } from '../../etcd/clients/host-users.ts'
-import { adminUsers, isAuthEnabled, readUsersAndRoles, wantsAuth } from '../../etcd/clients/users.ts'
+import { adminUsers, isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { usersWithoutOwner } from './user-resources.ts'
 
 /**
@@ -11,11 +11,12 @@ import { usersWithoutOwner } from './user-resources.ts'
  * A user that has those rights already is left to status, so that revocations and new passwords still work.
  */
 export async function wouldGiveHostAUser(
-  { cluster, options, isIncluded }: Run<'revoke-unlisted'>,
+  { cluster, options }: Run<'revoke-unlisted'>,
   member: Host,
+  maySwitch = true,
 ) {
   const isOn = (await isAuthEnabled(member)) !== false
-  if (!isOn && (isIncluded || !wantsAuth(cluster))) return false
+  if (!isOn && !maySwitch) return false
   const [admins, { users }, installed] = await Promise.all([
     adminUsers(member),
     readUsersAndRoles(member),

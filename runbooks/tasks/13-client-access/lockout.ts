@@ -3,7 +3,15 @@ import { type Advice, paste, runbookCommand } from '../../../lib/errors/advice.t
 import { firstFailure, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { listedFew } from '../../../lib/util/text.ts'
-import { type ClientFolder, clientFolders, hasNodes, usesGateway } from '../../etcd/clients/access.ts'
+import {
+  type ClientFolder,
+  clientFolders,
+  clientNames,
+  hasNodes,
+  usesGateway,
+} from '../../etcd/clients/access.ts'
+import { connectedClients } from '../../etcd/clients/endpoints.ts'
+import { installedAdminWithoutName } from '../../etcd/clients/host-users.ts'
 import { accessLine, leadsTo } from '../../etcd/clients/namespace.ts'
 import { foldersWithNodes, readNodes } from '../../etcd/clients/nodes/delivery.ts'
 import { nodesOfPatroni, notCurrent, unlistedNodes } from '../../etcd/clients/nodes/ready.ts'
@@ -89,10 +97,13 @@ const accessLines = (clients: DetectedClient[]): Advice => {
 /** The operator's next step before authentication can be switched on. `isUpdated` confirms what the keys cannot show. */
 export const wouldBeLockedOut = async (member: Host, isUpdated: boolean): Promise<Problem | undefined> => {
   const { clients, unread } = await detectClients(member)
+  const nameless = await installedAdminWithoutName(member)
+  if (nameless) return nameless
   if (isUpdated) return (await nodesNotReady(member, clients)) ?? notPaused(clients)
   if (!unread)
     return (
       notListed(clients) ??
+      (await onlyAdminStays(member)) ??
       (await nodesNotReady(member, clients)) ??
       (await notPrepared(member, clients)) ??
       notPaused(clients)
@@ -117,6 +128,21 @@ const notListed = (clients: DetectedClient[]) => {
       'add this under access in the inventory. Use the namespace or prefix that the client has now. Then run this again:',
       accessLines(missing),
       'If these keys are no longer used, or you manage their users yourself:',
+      CONFIRM,
+    ],
+  })
+}
+
+/** Without listed clients, each connected program would lose its access. */
+const onlyAdminStays = async ({ cluster }: Host) => {
+  const connected = clientNames(cluster).length ? [] : await connectedClients(cluster)
+  if (!connected.length) return
+  return refused(`Authentication would lock out the clients on ${listedFew(connected)}`, {
+    because: 'the inventory lists no clients under access',
+    state,
+    next: [
+      'list each client there, and follow “Switch authentication on” in docs/clients.md.',
+      'If these clients use the admin certificate, or you manage their users yourself:',
       CONFIRM,
     ],
   })

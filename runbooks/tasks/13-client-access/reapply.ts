@@ -37,7 +37,7 @@ import { describeClients, detectClients } from './lockout.ts'
 import { authUnknown, switchOn } from './switch-on.ts'
 import { updateUsers } from './update-users.ts'
 
-// Users, roles and the switch of authentication are a part of etcd's data. So a restore and --new-cluster replace them.
+// Users, roles and the switch of authentication are a part of etcd's data. So a restore replaces them.
 // This brings back the access that the clients had before. It only reads pki/, and needs no CA key.
 
 /** The command that finishes the work, with its own checks and questions. */
@@ -130,7 +130,8 @@ async function updateAndSwitch(run: Run<string>, hadAuth?: boolean): Promise<Pro
   if (!member) return obstacle(cluster, 'No member serves')
   const isOn = await isAuthEnabled(member)
   if (isOn === undefined) throw authUnknown(member)
-  if (!isOn && !wantsAuth(cluster)) return void (await finishRestore(run, member, false))
+  if (!isOn && !wantsAuth(cluster) && !(hadAuth && cluster.authentication))
+    return void (await finishRestore(run, member, false))
 
   const hostIsUser = () => wouldGiveHostAUser(run, member)
   const problem = await firstFailure(cannotReapplyAccess(cluster), !isOn && mustStayOff(member, hadAuth))

@@ -36,6 +36,13 @@ export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[])
   if (losses.length) await run.ensure('Delete users', [member], () => users)
 }
 
+/** For a cluster without users. */
+export async function createUsers({ check, ensure }: Run, member: Host, folders: ClientFolder[]) {
+  if (folders.some(({ access }) => usesGateway(access)))
+    await check('Check that sudo logs no password', passwordWouldBeLogged(member))
+  await ensure('Create users and roles', [member], host => allUsers(host, [], folders))
+}
+
 /** After a restore, the passwords in the folders are newer than those in etcd: an old pki/ was refused. */
 export async function updateUsers(
   run: Run<'clients-updated' | 'revoke-unlisted'>,

@@ -1,17 +1,32 @@
-import { failed, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { failed, notice, Problem, refused, stopIf, unlessInterrupted } from '../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { listed } from '../../../lib/util/text.ts'
+import { listedFew } from '../../../lib/util/text.ts'
+import clientAccess from '../../13-client-access.ts'
 import { clientNames, recordedClients } from '../../etcd/clients/access.ts'
-import { clusterHasAuth, missingAuth } from '../../etcd/clients/users.ts'
+import { clusterHasAuth, missingAuth, wantsAuth } from '../../etcd/clients/users.ts'
+import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { expiringClients } from '../../etcd/health/status/clients.ts'
 import { unownedCredentials } from '../../etcd/health/unowned-credentials.ts'
 import { ofFormerMembers, revokeFormerMembers } from '../../etcd/service/revoke.ts'
 
-/** Whether all.ts includes 13-client-access. The operator sets up the first clients with that runbook. */
-export const managesClients = async (cluster: Cluster): Promise<boolean> =>
-  (cluster.access && recordedClients(cluster).length > 0) ||
-  (await unownedCredentials(cluster)).some(({ kind }) => kind === 'removed-client' || kind === 'open-watches')
+/** Also finishes a revocation. A client that cannot get its certificate fails the run at its end, after the copy of pki/. */
+export async function applyAccess(run: Run) {
+  const { cluster, options, include, report, atEnd } = run
+  const isUnfinished = ({ kind }: Problem) => kind === 'removed-client' || kind === 'open-watches'
+  if (!cluster.access && !(await unownedCredentials(cluster)).some(isUnfinished)) return
+  const clients = clientNames(cluster)
+  if (options.dryRun && !serving(await inspect(cluster)).length && !recordedClients(cluster).length)
+    return report(
+      clients.length > 0 && notice(`The run then creates the folders and users of ${listedFew(clients)}`),
+    )
+  const problem = await run.prepare(clientAccess).then(() => undefined, unlessInterrupted)
+  if (!problem) return include(clientAccess)
+  const state = 'all.ts applies the rest of the inventory'
+  const unprepared = new Problem(problem.exit, problem.message, { ...problem.details, state })
+  // The second call puts this behind all other last steps.
+  atEnd(() => atEnd(() => stopIf(unprepared)))
+}
 
 /** A member that has left is for 11-members: its certificates show that its machine must still be stopped. */
 export async function revokeReplacedMachines(run: Run) {
@@ -56,18 +71,12 @@ export async function checkClientCertificates({ cluster, hasChanged, check }: Ru
   )
 }
 
-/** The parts of `access` and `authentication` that all.ts never applies. */
-export const accessNotApplied = async (cluster: Cluster): Promise<Problem | undefined> => {
-  const clients = clientNames(cluster)
-  if (!clients.length) return
-  const state = 'all.ts applies the rest of the inventory, but never switches authentication on or off'
-  if (!recordedClients(cluster).length)
-    return refused(`Client access is not set up for ${listed(clients)}`, {
-      state,
-      next: ['set it up once. After that, all.ts applies each change:', runbookCommand('13-client-access')],
-    })
+/** all.ts switches authentication on only for a new cluster, and never off. */
+export const authNotApplied = async (cluster: Cluster): Promise<Problem | undefined> => {
+  const state = 'all.ts applies the rest of the inventory, but does not switch authentication on or off'
   const missing = await missingAuth(cluster)
-  if (missing) return refused(missing.message, { state, next: missing.details.next })
+  if (missing)
+    return wantsAuth(cluster) ? refused(missing.message, { state, next: missing.details.next }) : missing
   if (!cluster.authentication && (await clusterHasAuth(cluster)))
     return refused('Authentication is on, but the inventory has authentication: false', {
       state,

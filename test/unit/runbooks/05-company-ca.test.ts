@@ -30,25 +30,30 @@ describe("a company's intermediate CA", needs('openssl'), () => {
   const isReported = async (w: Secured) =>
     (await findingsOf(w)).some(one => one.startsWith('fail company-root'))
 
-  /** A new cluster that lists its clients. 13-client-access has not run. */
-  const open = async () => {
-    const w = emptyHosts([], simulatedUsers(() => '').hooks)
+  /** A cluster after `etcdctl auth disable`. */
+  const open = async (clients?: typeof TEAMS) => {
+    const { etcd, hooks } = simulatedUsers(() => '')
+    const w = emptyHosts([], hooks)
     useCompanyCa(w)
-    w.demo.access = TEAMS
-    await assert.rejects(w.run(all), IS_OPEN)
+    w.demo.access = clients
+    await w.run(all)
+    etcd.on = false
+    await assert.rejects(w.run(all), clients ? { exit: 5, message: /^Authentication is off/ } : IS_OPEN)
     return w
   }
 
-  test('a new cluster without authentication is refused before it trusts the root', async () => {
+  test('a new cluster trusts the root only with authentication', async () => {
     const w = emptyHosts()
     useCompanyCa(w)
-    await assert.rejects(w.run(all, ['--yes']), WOULD_OPEN)
+    await assert.rejects(w.run(all, ['--yes'], { ...w.demo, authentication: false }), WOULD_OPEN)
     await assert.rejects(w.run(pki, [], { ...w.demo, access: TEAMS, authentication: false }), WOULD_OPEN)
     assert.equal(w.on('etcd1').files.has(clientCaFile), false)
+    await w.run(all)
+    assert.deepEqual([w.database.hasAuth, await isReported(w)], [true, false])
   })
 
   test('all.ts and status fail until authentication is on', async () => {
-    const w = await open()
+    const w = await open(TEAMS)
     assert.ok(await isReported(w))
     assert.match((await findingsOf(w)).join(), /authentication is off\W+switch it on:/)
     await w.run(access)
@@ -57,7 +62,6 @@ describe("a company's intermediate CA", needs('openssl'), () => {
 
   test('a cluster that already trusts the root is still renewed and repaired, also without its record', async () => {
     const w = await open()
-    w.demo.access = undefined
     rmSync(`${w.demo.pki.directory}/serials`)
     w.on('etcd2').files.delete(pair('server').certificate)
     assert.ok(await w.run(pki))
@@ -73,7 +77,7 @@ describe("a company's intermediate CA", needs('openssl'), () => {
   test('a running cluster gets the root only after authentication is on', async () => {
     const w = emptyHosts([], simulatedUsers(() => '').hooks)
     w.demo.access = TEAMS
-    await w.run(all)
+    await w.run(all, [], { ...w.demo, authentication: false })
     const own = w.on('etcd1').files.get(clientCaFile)!.text!
     useCompanyCa(w, own)
     await assert.rejects(w.run(all, ['--yes']), WOULD_OPEN)

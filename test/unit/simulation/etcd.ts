@@ -7,6 +7,8 @@ import { type Machine, put, type ShellFunctions } from './machine.ts'
 
 export const QUOTA = 2e9
 
+const ONLY_ROOT = 'users {"users":["root"]}\nuser root {"roles":["root"]}\ncomplete'
+
 /** The resource that starts etcd. */
 export const runningEtcd = running(paths.UNIT, sh`systemctl enable --now etcd.service`)
 
@@ -38,6 +40,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
     keys: 0,
     alarm: false,
     otherAlarm: '',
+    hasAuth: false,
     leader: cluster.members[0]!.name,
   }
   const alarms = () => [database.alarm ? 'memberID:1 alarm:NOSPACE' : '', database.otherAlarm].filter(Boolean)
@@ -55,6 +58,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
   const idOf = (host: { name: string }) =>
     String(cluster.members.findIndex(({ name }) => name === host.name) + 1)
   const start = (m: Machine, host: HostSpec) => {
+    if (!cluster.members.some(member => of(member).files.has(data(member)))) database.hasAuth = false
     put(m, data(host), [], { type: 'directory' })
     put(m, paths.walFilesDirectory(cluster, host), [], { type: 'directory' })
     put(m, paths.startedLink, [], { type: 'link', modified: 1 })
@@ -90,6 +94,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
       if (words.includes('defrag')) m.size = database.used + database.overhead
       if (words.includes('move-leader')) database.leader = cluster.members[Number(words.at(-1)) - 1]!.name
       if (words.includes('compact')) Object.assign(database, { used: 1e6, compacted: 7 })
+      if (words.join(' ') === 'auth enable') database.hasAuth = true
       if (words.includes('disarm')) database.alarm = false
     },
   }
@@ -98,7 +103,9 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
   const output = (m: Machine, script: string, self?: HostSpec): string | undefined => {
     if (script.startsWith('client_keys')) return 'complete'
     if (script.startsWith('running_etcd')) return m.runs ? m.startedWith?.join('\n') : ''
-    if (script.startsWith('auth_state') && m.runs) return 'off'
+    if (script.startsWith('auth_state') && m.runs) return database.hasAuth ? 'on' : 'off'
+    if (database.hasAuth && script.startsWith('users_and_roles')) return ONLY_ROOT
+    if (database.hasAuth && script === 'login_error root') return 'no password user'
     if (script === 'etcdctl_error' && m.files.get(paths.pair('client').certificate)?.text === '')
       return 'Error: tls: failed to find any PEM data in certificate input'
     const serves = m.runs && hasQuorum()

@@ -1,5 +1,6 @@
 import { type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
+import { wantsAuth } from '../../clients/users.ts'
 import { clustersOf, renamedCluster } from '../../cluster/identity.ts'
 import { hasNameOfCopy, listEntry, UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
@@ -101,8 +102,8 @@ export function* versions({ state, members, otherMinor, hasAuth }: ClusterReadin
 }
 
 /** Authentication is off although the inventory asks for it, or its state cannot be read. */
-export function* authentication({ missingAuth, hasAuth, lockedOut }: ClusterReading): Findings {
-  const level = hasAuth === false ? fail : warn
+export function* authentication({ state, missingAuth, hasAuth, lockedOut }: ClusterReading): Findings {
+  const level = hasAuth === false && wantsAuth(state) ? fail : warn
   if (missingAuth) yield level(missingAuth.kind!, missingAuth.message, missingAuth.details.next)
   if (lockedOut) yield fail('locked-out', lockedOut.message, lockedOut.details.next)
 }

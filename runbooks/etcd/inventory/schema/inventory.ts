@@ -226,7 +226,7 @@ const cluster = section({
   },
   authentication: {
     about:
-      'Whether 13-client-access switches authentication on for the clients under `access`. It never switches it off.',
+      'Whether each certificate needs a user. A new cluster gets authentication at its start, and an existing cluster from 13-client-access. No run switches it off.',
     type: boolean,
     default: true,
   },

@@ -96,6 +96,7 @@ test('a removed load balancer is reported, but a renamed one is not', async () =
 
 test('an unlisted user is reported until it is listed, or deleted after a question', async () => {
   const { w, etcd } = await site()
+  etcd.on = false
   etcd.users.set('backdoor', ['root']).set('legacy', []).set('--x\ny', [])
   assert.equal(await found(w), '', 'a user has no effect while authentication is off')
   w.demo.access = TEAMS

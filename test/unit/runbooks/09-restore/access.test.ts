@@ -160,10 +160,19 @@ test('a user that only the snapshot has fails the run', async () => {
   assert.ok(w.etcd.on)
 })
 
-test('a restore that switches authentication against the inventory fails', async () => {
-  const unlisted = await withClients(undefined)
-  assert.match(await undone(unlisted), /was on before the restore, and is off now.*auth enable/s)
+test('without access, authentication stays as it was before the restore', async () => {
+  for (const wasOn of [true, false]) {
+    const w = await withClients(undefined)
+    w.etcd.on = wasOn
+    await w.restore(RESTORE)
+    assert.deepEqual(
+      [w.etcd.on, [...w.etcd.users.keys()], isMarked(w)],
+      [wasOn, wasOn ? ['root'] : [], false],
+    )
+  }
+})
 
+test('a restore that switches authentication against the inventory fails', async () => {
   const off = await withOldRights()
   off.cluster.authentication = off.etcd.on = false
   assert.match(await undone(off), /authentication: false.*auth disable/s)

@@ -172,13 +172,14 @@ test('the first question of a restore names the effect on PostgreSQL', async () 
   }
 })
 
-test('without access, a restore warns before its question if it may switch authentication off', async () => {
+test('with authentication: false, a restore warns before its question if it may switch authentication off', async () => {
   for (const [authentication, expected] of [
     [false, /"This snapshot has authentication off/],
     [undefined, /"If this snapshot has authentication off/],
     [true, /^(?!.*authentication off)/],
   ] as const) {
     const w = await withClients(undefined)
+    w.cluster.authentication = false
     const snapshot = snapshotOf(1)
     w.addBackup('etcd1', { ...snapshot, manifest: { ...snapshot.manifest, authentication } })
     assert.match(await eventsOf(w, ['--snapshot', 'latest', '--dry-run']), expected)

@@ -12,12 +12,12 @@ import { adviceText } from '../../simulation/advice.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { emptyHosts, restarted, type Secured } from '../promises/fixture.ts'
 
-/** A new cluster whose inventory lists clients. 13-client-access has not run. */
+/** An existing cluster without authentication, whose inventory now lists clients. */
 const listing = async () => {
   const { etcd, hooks } = simulatedUsers(() => '')
   const w = emptyHosts([], hooks)
+  await w.run(all, [], { ...w.demo, authentication: false })
   w.demo.access = TEAMS
-  await w.run(all)
   w.log.length = 0
   return { w, etcd }
 }
@@ -111,12 +111,11 @@ test('status names a removed client without a readable pki/, but not a revoked c
   assert.match(await removedInStatus(w), /^fail (?!.*team-a).*reports can still connect/s)
 })
 
-test('all.ts neither sets up the first clients nor switches authentication, and names the next step', async () => {
+test('all.ts sets up the first clients of an existing cluster, but leaves its authentication, and names the next step', async () => {
   const { w, etcd } = await listing()
   w.demo.authentication = false
-  await assertRefused(w, /not set up for team-a and reports.*13-client-access/s)
-  assert.equal(etcd.users.size, 0)
-  await w.run(access)
+  await w.run(all)
+  assert.deepEqual([...etcd.users.keys()], ['root', 'team-a', 'reports'])
   assert.equal(await w.run(all), 0)
 
   w.demo.authentication = true

@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Problem } from '../../../../lib/errors/problem.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
-import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
 import { backupTimer } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
-import { adviceText } from '../../simulation/advice.ts'
 import { Killed } from '../../simulation/simulation.ts'
 import { emptyHosts } from '../promises/fixture.ts'
 
@@ -16,7 +13,6 @@ const lost = async () => {
   const w = emptyHosts([], hooks)
   w.demo.access = TEAMS
   await w.run(all)
-  await w.run(access)
   for (const machine of w.machines.values()) {
     machine.runs = false
     for (const path of machine.files.keys())
@@ -49,11 +45,21 @@ test('a killed --new-cluster applies access when it resumes, also without the op
   assert.ok(etcd.on)
 })
 
-test('if access cannot be applied, all.ts sets up the rest, and then fails', async () => {
-  const { w, etcd } = await lost()
-  w.demo.access = { ...TEAMS, crm: TEAMS.reports }
-  const { exit, details }: Problem = await w.run(all, ['--new-cluster']).catch(error => error)
-  assert.deepEqual([exit, etcd.on], [5, false])
-  assert.match(adviceText(details.next), /13-client-access/)
-  assert.match(w.log.join(), /etcd-backup.timer/)
+test('a client that has no folder yet does not keep authentication off, and all.ts also sets it up', async () => {
+  for (const [runbook, users] of [
+    [cluster, ['root', 'team-a', 'reports']],
+    [all, ['root', 'team-a', 'reports', 'crm']],
+  ] as const) {
+    const { w, etcd } = await lost()
+    w.demo.access = { ...TEAMS, crm: TEAMS.reports }
+    await w.run(runbook, ['--new-cluster'])
+    assert.deepEqual([etcd.on, [...etcd.users.keys()]], [true, users])
+  }
+})
+
+test('the clients of a lost cluster have their users before the switch, and their earlier watches end', async () => {
+  const { w } = await lost()
+  w.answers['etcd2 output client_sockets'] = 'sk:1 10.0.0.21:4000'
+  await w.run(cluster, ['--new-cluster'])
+  assert.match(w.log.join('\n'), /user grant-role reports reports.*auth enable.*etcd2: close_connections/s)
 })

@@ -29,6 +29,7 @@ import { hostname } from '../../../../runbooks/etcd/network/hostnames.ts'
 import { formerPeer, virtualIpInUse } from '../../../../runbooks/etcd/network/virtual-ip.ts'
 import { wrongDnsRecords } from '../../../../runbooks/etcd/service/dns-srv.ts'
 import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
+import { hasConnections } from '../../../../runbooks/tasks/04-cluster/authentication.ts'
 import { incompatibleSetting, passwordsAtRisk, v2Keys } from '../../../../runbooks/tasks/10-upgrade/checks.ts'
 import { detectClients } from '../../../../runbooks/tasks/13-client-access/lockout.ts'
 import { namesLostInAdoption } from '../../../../runbooks/tasks/17-adopt/checks.ts'
@@ -96,6 +97,7 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
     ...member.cluster,
     members: ['3.4.45', '3.5.33'].map(version => withOldVersion(member, version)),
   }),
+  hasConnections(member),
   detectClients(member),
   countWatchStreams(member.cluster),
   lockedOutWatcher({ ...member.cluster, access: { pg: { ...GATEWAY_CLIENT.crm, patroni: '/service/' } } }),

@@ -8,6 +8,7 @@ import all from '../../../../runbooks/all.ts'
 import { hostsOf } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { read } from '../../../../runbooks/etcd/inventory/load.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
+import { simulatedUsers } from '../../etcd/clients/site.ts'
 import { simulateServices } from '../../etcd/network/fixture.ts'
 import { providedCertificates } from '../../etcd/pki/openssl.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -73,11 +74,17 @@ const inventoryIn = (folder: string, ...layers: Settings[]) => {
 const setUp = memoize(async (given: string) => {
   const folder = localFiles()
   const inventory = (edit: Settings = {}) => inventoryIn(folder, JSON.parse(given), edit)
+  const { etcd, hooks } = simulatedUsers(name =>
+    readFileSync(join(folder, 'pki/demo/access', name, 'password'), 'utf8'),
+  )
+  const { etcdctl, ...others } = hooks.functions!
+  const ofUsers = ['user', 'role', 'auth'].map(kind => [`etcdctl ${kind}`, etcdctl])
   const w: ReturnType<typeof simulateServices> = simulateServices(
     inventory(),
     {},
     {
-      functions: FUNCTIONS,
+      functions: { ...others, ...Object.fromEntries(ofUsers), ...FUNCTIONS },
+      output: hooks.output,
       query: (host, query) =>
         query.startsWith('output ')
           ? outputOn(w.machines.get(host.name)!, query.slice('output '.length), host)
@@ -110,11 +117,13 @@ const setUp = memoize(async (given: string) => {
   await run(all)
   const before = look()
   const [resetHosts, saved] = [w.savepoint(), temporaryFolder()]
+  const users = structuredClone(etcd)
   const local = ['pki', 'copied']
   for (const name of local)
     cpSync(join(folder, name), join(saved, name), { recursive: true, preserveTimestamps: true })
   const reset = () => {
     resetHosts()
+    Object.assign(etcd, structuredClone(users))
     w.onRequest(() => {})
     rmSync(join(folder, 'pki'), { recursive: true })
     cpSync(saved, folder, { recursive: true, preserveTimestamps: true })

@@ -75,7 +75,6 @@ export const outputOn = (m: Machine, script: string, { address }: HostSpec): str
   }
   if (script.startsWith('ip -o route')) return `${words.at(-1)} dev eth0 src ${address} uid 0`
   if (script.includes('^TEXTFILES=')) return backupSetting(m, 'TEXTFILES')
-  if (name === 'auth_state') return 'off'
   if (name === 'find_etcd_data')
     return [...m.files.keys()]
       .flatMap(path => (path.endsWith('.etcd/member') ? `other ${dirname(path)}` : []))

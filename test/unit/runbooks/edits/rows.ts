@@ -10,7 +10,8 @@ export type Row = {
   given?: Settings
   /** Settings that must change together with the key. */
   also?: Settings
-} & (Applied | Refused | WithoutEffect)
+} & Outcome
+type Outcome = Applied | Refused | WithoutEffect | OfClient
 
 /** The patterns are for the lines of `contents` in hosts.ts: `host path: line`. */
 export type Applied = {
@@ -27,19 +28,19 @@ export type Applied = {
 }
 /** The runbook or the guide in the refusal. */
 type Refused = { names: RegExp }
+/** The commands for the first client, and then the logins. 13-client-access/in-all.test.ts has the later edits. */
+type OfClient = { setsUp: RegExp }
 /** A sentence in hosts.example.yaml, at the key or at its section. */
 type WithoutEffect = { says: string }
 
-const row = (
-  key: string,
-  value: unknown,
-  rest: Pick<Row, 'given' | 'also'> & (Applied | Refused | WithoutEffect),
-): Row => ({ key, value, ...rest })
+const row = (key: string, value: unknown, rest: Pick<Row, 'given' | 'also'> & Outcome): Row => ({
+  key,
+  value,
+  ...rest,
+})
 
 const NO_EFFECT = { says: 'no effect on a running cluster' }
 const MEMBERS = { names: /11-members/ }
-/** For the first clients. 13-client-access/in-all.test.ts has the later edits. */
-const ACCESS = { names: /13-client-access/ }
 const DISK = { names: /docs\/bigger-disk\.md/ }
 
 const NFTABLES = { 'firewall.tool': 'nftables' }
@@ -272,8 +273,11 @@ export const ROWS: Row[] = [
     patroni: '/a/',
     apisix: '/a/',
     kubernetes: true,
-  }).map(([key, value]) => row(`access.app.${key}`, value, ACCESS)),
-  row('access.app.httpGateway', true, { also: { 'access.app.write': '/a/' }, ...ACCESS }),
+  }).map(([key, value]) => row(`access.app.${key}`, value, { setsUp: /user grant-role app / })),
+  row('access.app.httpGateway', true, {
+    also: { 'access.app.write': '/a/' },
+    setsUp: /user add app --interactive=false/,
+  }),
   ...Object.entries({
     nodes: ['10.0.0.41'],
     directory: '/etc/app',
@@ -284,14 +288,14 @@ export const ROWS: Row[] = [
   }).map(([key, value]) =>
     row(`access.app.${key}`, value, {
       also: { 'access.app': { write: '/a/', nodes: ['10.0.0.41'], directory: '/etc/app' } },
-      ...ACCESS,
+      setsUp: /user add app.*10\.0\.0\.41/s,
     }),
   ),
   row('authentication', true, {
-    given: { authentication: false },
-    also: { 'access.app.write': '/a/' },
-    ...ACCESS,
+    given: { authentication: false, 'access.app.write': '/a/' },
+    names: /13-client-access/,
   }),
+  row('authentication', false, { names: /docs\/clients\.md/ }),
   row('unmanagedUsers', ['legacy-app'], NO_EFFECT),
 
   row('monitoring.from', ['10.0.0.5'], {

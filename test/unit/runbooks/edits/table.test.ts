@@ -102,6 +102,14 @@ async function isRefused(row: Row, names: RegExp) {
   assert.equal(await run(all), 0)
 }
 
+async function setsUpClient(row: Row, expected: RegExp) {
+  const { w, run } = await clusterWith(row.given)
+  w.logins.length = 0
+  // The simulation has no nodes.
+  await run(all, editOf(row)).catch(error => assert.match(error.message, /^10\.0\.0\.41\S* is off/))
+  assert.match([...w.log, ...w.logins].join('\n'), expected)
+}
+
 async function hasNoEffect(row: Row) {
   const { run } = await clusterWith(row.given)
   assert.equal(await run(all, editOf(row)), 0)
@@ -122,5 +130,7 @@ const sample = sampleOf(ROWS, 60)
 for (const row of ROWS.filter(row => FORMER_FAULTS.includes(row.key) || sample.includes(row)))
   if ('names' in row)
     test(`all.ts names the way to ${titleOf(row)}`, needsOf(row), () => isRefused(row, row.names))
+  else if ('setsUp' in row)
+    test(`all.ts sets up the client of ${titleOf(row)}`, () => setsUpClient(row, row.setsUp))
   else if ('says' in row) test(`nothing changes for ${titleOf(row)}`, needsOf(row), () => hasNoEffect(row))
   else test(`all.ts applies and takes back ${titleOf(row)}`, needsOf(row), () => isApplied(row, row))

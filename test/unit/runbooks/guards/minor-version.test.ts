@@ -143,6 +143,7 @@ test('each run and status warn while a member lets a client read outside of its 
 
   // status reads whether authentication is on, because no run switches it off.
   const leak = /warn prefix-leak: etcd 3.6.17 lets a client read/
+  for (const name of ALL) w.answers[`${name} output auth_state`] = 'off'
   assert.doesNotMatch((await findingsOf(w, byDefault)).join(), leak)
   for (const name of ALL) w.answers[`${name} output auth_state`] = 'on'
   for (const inventory of [byDefault, { ...w.demo, access, authentication: false }])

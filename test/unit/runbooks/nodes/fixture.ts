@@ -39,6 +39,9 @@ export const newSite = (settings = SETTINGS) => {
   }
   return {
     ...{ ...world, on, run, local },
+    /** A cluster that Patroni already uses, with its own certificates. */
+    setUpWithoutAuth: (edit: Settings = {}) =>
+      run('all', { 'access.billing': undefined, 'access.pg': undefined, authentication: false, ...edit }),
     /** Expects an error. `text` has all that the operator reads. */
     fails: async (command: string, edit?: Settings) => {
       const error = await run(command, edit).catch(error => error)
@@ -90,14 +93,14 @@ export type Site = ReturnType<typeof newSite>
 
 const stages = async () => {
   const site = newSite()
-  await site.run('all')
+  await site.setUpWithoutAuth()
   const withoutAuth = site.savepoint()
   await site.run(ACCESS)
   return { site, withoutAuth, inProduction: site.savepoint() }
 }
 let shared: ReturnType<typeof stages> | undefined
 
-/** The site after all.ts, or also after 13-client-access. The tests share it, so they must not overlap. */
+/** The site before or after 13-client-access. The tests share it, so they must not overlap. */
 export const siteAt = async (stage: 'withoutAuth' | 'inProduction' = 'inProduction') => {
   shared ??= stages()
   const { site, [stage]: reset } = await shared

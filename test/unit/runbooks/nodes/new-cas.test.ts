@@ -5,7 +5,7 @@ import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { certificateFolder } from '../../etcd/pki/openssl.ts'
 import { moments } from '../../simulation/kill.ts'
 import { needs } from '../../simulation/needs.ts'
-import { ACCESS, assertUnharmed, newSite, SETTINGS, type Site, SWAP, siteAt } from './fixture.ts'
+import { assertUnharmed, newSite, SETTINGS, type Site, SWAP, siteAt } from './fixture.ts'
 
 const REPLACE = '12-rotate-certificates --ca --finish'
 
@@ -100,9 +100,8 @@ test(
     company.ca('etcd', { subject: '/CN=Acme etcd', by: 'root', days: 800 })
     company.write('ca.crt', company.read('etcd.pem') + company.read('root.pem'))
     const clientCa = { certificate: company.at('ca.crt'), key: company.at('etcd-key.pem') }
-    const site = newSite({ ...SETTINGS, 'pki.clientCa': clientCa })
-    await site.fails('all')
-    await site.run(ACCESS)
+    const site = newSite({ ...SETTINGS, 'access.pg': undefined, 'pki.clientCa': clientCa })
+    await site.run('all')
     const before = serverCertificates(site)
     site.turnOff('app2')
     assert.match((await site.fails('12-rotate-certificates')).text, /app2/)

@@ -51,7 +51,7 @@ export const adopted = async (lines: string[] = []) => {
   for (const end of ['.pem', '-key.pem']) cpSync(join(from, `etcd1${end}`), join(from, `admin${end}`))
   if (demo.loadBalancers.length) await provide('haproxy-check', { commonName: 'check' })
   Object.assign(demo.pki, { from, guardPeers: false })
-  await w.run(all, [], reread(demo))
+  await w.run(all, [], reread({ ...demo, authentication: false }))
 
   const run: typeof w.run = (what, words, inventory = demo) => {
     w.log.length = w.asked.length = w.events.length = 0
