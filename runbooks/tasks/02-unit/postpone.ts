@@ -3,12 +3,9 @@ import { unit } from '../../../lib/resources/systemd.ts'
 import { compare, type Resource, type ResourcesOf } from '../../../lib/steps/ensure.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import type { Script } from '../../../lib/steps/script.ts'
-import { restartIfOutdated } from '../../etcd/cluster/process.ts'
 import { inspectMember, isInFormedCluster, type Member } from '../../etcd/cluster/state.ts'
-import { withoutCopyOfConfig } from '../../etcd/config/unit.ts'
 import { keepsVersion } from '../../etcd/health/minor-version.ts'
-import { UNIT, unitFile } from '../../etcd/inventory/paths.ts'
-import { pendingSettings } from '../../etcd/service/pending-settings.ts'
+import { UNIT } from '../../etcd/inventory/paths.ts'
 
 // What 02-unit leaves to later runbooks.
 
@@ -36,18 +33,6 @@ function reasonToPostpone({ hasProcess, style, cluster }: Member) {
     return `its settings are still in style ${style}, so 04-cluster writes the unit`
   if (cluster.etcd.style === 'flags' && !cluster.members.some(member => member.tlsPhase))
     return 'the flags depend on the certificates, so 04-cluster writes the unit'
-}
-
-/** The copy of etcd.yaml begins with the next start. So its line alone waits until a run starts or restarts the member. */
-export function unlessOnlyCopyIsNew(member: Member, unitResource: Resource): Resource {
-  const before = member.settingsTexts[unitFile]
-  const lacksCopy = member.style === 'file' && before && withoutCopyOfConfig(before) === before
-  if (!lacksCopy || !member.hasProcess || pendingSettings(member).length) return unitResource
-  return async host => {
-    const [change, isOutdated] = await Promise.all([unitResource(host), restartIfOutdated(host)])
-    const isOnlyCopy = change?.text && withoutCopyOfConfig(change.text) === before
-    return isOnlyCopy && !isOutdated ? undefined : change
-  }
 }
 
 /** The unit of an empty member of an existing cluster is enabled after its promotion, by 11-members or 16-move. */

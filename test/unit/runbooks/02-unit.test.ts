@@ -2,12 +2,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import install from '../../../runbooks/01-install.ts'
 import unit from '../../../runbooks/02-unit.ts'
+import all from '../../../runbooks/all.ts'
 import { withoutCopyOfConfig } from '../../../runbooks/etcd/config/unit.ts'
 import { unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { assertResumes } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
 import { started, withConfig } from '../simulation/started.ts'
+import { restarted, secured } from './promises/fixture.ts'
 
 test('a first run resumes after a kill at any command', async () => {
   const prepare = async () => {
@@ -27,16 +29,12 @@ test('a changed unit of a running member leads to 04-cluster', async () => {
   assert.match(adviceText(w.next()), /not applied.*04-cluster/s)
 })
 
-test('a unit that makes no copy of etcd.yaml stays, and its process is read without a round trip of its own', async () => {
-  const w = await started()
-  const roundTrips = async () => {
-    const { probes } = w.counts
-    assert.equal(await w.run(unit), 0)
-    return w.counts.probes - probes
-  }
-  const usual = await roundTrips()
-  const [first] = w.machines.values()
-  w.write('etcd1', unitFile, withoutCopyOfConfig(first!.files.get(unitFile)!.text!))
-  assert.equal(await roundTrips(), usual)
-  assert.doesNotMatch(adviceText(w.next()), /not applied/)
+test('a running member gets a new line of the unit without a restart', async () => {
+  const w = await secured()
+  const unitOf = () => w.on('etcd1').files.get(unitFile)!.text!
+  const current = unitOf()
+  w.write('etcd1', unitFile, withoutCopyOfConfig(current))
+  assert.notEqual(unitOf(), current)
+  await w.run(all)
+  assert.deepEqual([unitOf(), restarted(w), await w.run(all)], [current, [], 0])
 })
