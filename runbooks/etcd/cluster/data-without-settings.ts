@@ -6,6 +6,7 @@ import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
 import { dataAndWalPaths } from './directories.ts'
 import { MOVE_DATA } from './disk-space.ts'
 import { isRebuilt, lostSettingsFile } from './lost-settings.ts'
+import { wasEditedOnHost } from './moved-directory.ts'
 import { adviceIfInUse } from './other-etcd.ts'
 import { renameByHand } from './renamed-data.ts'
 import { hasManagedSettings, type Member } from './state.ts'
@@ -57,7 +58,7 @@ export const dataWithoutSettings = async (member: Member): Promise<Problem | und
   if (settings?.name === name && settings['data-dir'] === directory) return
   if (settings?.name === name && settings['data-dir'] && hasManagedSettings(member))
     return refused(`${name} has data in ${directory}, but its settings name ${settings['data-dir']}`, {
-      because: 'data-dir was edited on the host, or etcd.dataBase has changed. This data may be an old copy',
+      because: `${wasEditedOnHost(member, 'data-dir') ? 'data-dir was edited on the host' : 'etcd.dataBase has changed'}. This data may be an old copy`,
       state: 'it was neither changed nor started',
       next: ['undo that change. If you have moved the data, move it back.', MOVE_DATA],
     })

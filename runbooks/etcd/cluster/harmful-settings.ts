@@ -12,6 +12,7 @@ import { STYLES } from '../config/styles.ts'
 import { configFile, dataDirectory, environmentFile, UNIT, unitFile } from '../inventory/paths.ts'
 import { conflictingSettings, passesSettings } from './conflicting-settings.ts'
 import { intendedPhase } from './intended-phase.ts'
+import { undoInInventory } from './moved-directory.ts'
 import { differingKeys, readProcess } from './process.ts'
 import type { Member } from './state.ts'
 
@@ -123,12 +124,13 @@ const unrepairableSettings = async (member: Member): Promise<Problem | undefined
   const [conflicts, elsewhere] = await Promise.all([conflictingSettings([member]), dataElsewhere(member)])
   if (!elsewhere || member.wouldChange(`file ${STYLES[member.style!].path}`))
     return conflicts.find(({ level }) => level === 'fail')
+  const key = harmsOf(member).some(harm => harm.key === 'data-dir') ? 'data-dir' : 'wal-dir'
   return refused(`The settings of ${member.name} name the data in ${elsewhere}, but the inventory does not`, {
     kind: 'harmful-setting',
     because: 'one of the two directories may be outdated',
-    next: [
-      'if the inventory has a new etcd.dataBase or etcd.walBase, undo that edit.',
-      `Otherwise stop etcd, and move the current data to the directory of the inventory. Then ${byHand(member)}`,
+    next: undoInInventory(member, key) || [
+      `stop etcd, and move the current data to the directory of the inventory. Then ${byHand(member)}. To start the member:`,
+      runbookCommand('04-cluster', '--limit', member.name),
     ],
   })
 }

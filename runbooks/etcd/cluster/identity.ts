@@ -23,17 +23,23 @@ import { type ClusterState, hasManagedSettings, inspect, type Member, quorum } f
 
 /** A member was set up under another cluster name. Certificates and backups depend on that name. */
 export const renamedCluster = ({ members, etcd }: ClusterState): Problem | undefined => {
+  const tokenOf = ({ settings }: Member) =>
+    withoutTimestamp(settings?.['initial-cluster-token'] ?? etcd.token)
+  // Then another name or token in the inventory would not fit these members.
+  const othersMatch = members.some(one => one.hasData && one.settings && tokenOf(one) === etcd.token)
   for (const member of members) {
     const isManaged = hasManagedSettings(member)
-    const token = withoutTimestamp(member.settings?.['initial-cluster-token'] ?? etcd.token)
+    const token = tokenOf(member)
     if (!member.hasData || !isManaged || token === etcd.token || isDiscoveryToken(token)) continue
     return refused(`${member.name} was set up as a member of ${token}, not of ${etcd.token}`, {
       host: `${member.name} (${member.address})`,
       because: 'its initial-cluster-token differs. The token is the cluster name, unless etcd.token is set',
-      next: [
-        `correct the cluster name or the addresses in the inventory, or set etcd.token: ${token}.`,
-        'See “Change the name or the token” in docs/inventory.md',
-      ],
+      next: othersMatch
+        ? `correct the address of ${member.name} in the inventory. If initial-cluster-token was edited on that host, set it back to ${etcd.token}`
+        : [
+            `correct the cluster name or the addresses in the inventory, or set etcd.token: ${token}.`,
+            'See “Change the name or the token” in docs/inventory.md',
+          ],
     })
   }
 }

@@ -3,6 +3,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { CORRECT_ADDRESS } from '../../etcd/cluster/identity.ts'
 import { livenessOf } from '../../etcd/cluster/liveness.ts'
 import { listEntry } from '../../etcd/cluster/member-list.ts'
+import { undoInInventory } from '../../etcd/cluster/moved-directory.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
@@ -16,10 +17,16 @@ export const notThisMember = (member: Member): Problem | undefined => {
     'data-dir': paths.dataDirectory(cluster, member),
     'wal-dir': paths.walFilesDirectory(cluster, member),
   }
-  for (const [key, path] of Object.entries(expected))
-    if (settings?.[key] && settings[key] !== path)
-      return refused(`${name} has its data in ${settings[key]}, not in ${path}`, {
-        next: "correct the member's name, etcd.dataBase or etcd.walBase in the inventory",
+  for (const key of ['data-dir', 'wal-dir'] as const)
+    if (settings?.[key] && settings[key] !== expected[key])
+      return refused(`${name} has its data in ${settings[key]}, not in ${expected[key]}`, {
+        next:
+          settings['name'] === name
+            ? undoInInventory(member, key) || [
+                'undo the edit on the host first. To see how:',
+                runbookCommand('status'),
+              ]
+            : "correct the member's name in the inventory",
       })
 }
 
