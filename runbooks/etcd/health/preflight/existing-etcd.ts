@@ -52,7 +52,7 @@ const kubernetesEtcd = (member: Member) =>
     })
   })
 
-/** Only a warning, so that all.ts can still renew certificates and start stopped members. */
+/** Only a warning, so that all.ts can still start stopped members, and 11-members can replace a machine. */
 const otherVersion = (member: Member) => {
   const refusal = wouldChangeVersion(member.cluster, [member])
   if (!refusal) return
