@@ -1,6 +1,6 @@
 import { type Problem, warning } from '../../../lib/errors/problem.ts'
 import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
-import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { inParts } from '../../../lib/steps/parts.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -91,9 +91,14 @@ const notChecked = (message: string, printed: string[]) => {
 export const listedNamespaces = ({ access = {} }: ClusterSpec) =>
   Object.values(access).flatMap(({ patroni }) => patroni ?? [])
 
-/** A member for a search. The search could wait for ever on a hung disk. */
-export const memberToSearch = async (state: ClusterState): Promise<Member | undefined> =>
-  (await hostsWhere(serving(state), async member => !(await isStalled(member))))[0]
+/** A member for a search, if possible one that accepts the admin. The search could wait for ever on a hung disk. */
+export const memberToSearch = async (state: ClusterState): Promise<Member | undefined> => {
+  const [usable, rejecting] = await Promise.all([
+    hostsWhere(serving(state), async member => !(await isStalled(member))),
+    hostsWhere(serving(state), member => !member.unmanaged && member.output('etcdctl_error')),
+  ])
+  return except(usable, rejecting)[0] ?? usable[0]
+}
 
 /** Each namespace needs a request, and each script searches the database file again. */
 const NAMESPACES_IN_SCRIPT = 200

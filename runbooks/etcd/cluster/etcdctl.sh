@@ -138,3 +138,10 @@ retry_unless() { # ERROR COMMAND...: repeats the command until it succeeds, or t
 is_done() { # COMMAND...: until_ok collects its output
   "$@" || grep -q "$harmless" "$SESSION/out"
 }
+
+# Only the role root may ask for a hash. etcd then refuses a future revision immediately: it reads no key, and needs no leader.
+etcdctl_error() { # prints why the etcdctl of the runbooks cannot manage this host's member, or nothing
+  systemctl is-active -q etcd.service || return 0
+  error=$(etcdctl --command-timeout=3s endpoint hashkv --rev=9223372036854775807 2>&1) && return
+  case $error in *'future revision'*) ;; *) printf '%s\n' "$error" | last_lines 3 ;; esac
+}

@@ -5,13 +5,6 @@ health_pages() { # ADDRESS CLIENT_PORT METRICS_PORT: prints /health from the por
   ! etcd_listens "$2" || http_get "$PROBE_TIMEOUT" "$1" "$2" /health cat || :
 }
 
-# Only the role root may ask for a hash. etcd then refuses a future revision immediately: it reads no key, and needs no leader.
-etcdctl_error() { # prints why the etcdctl of the runbooks cannot manage this host's member, or nothing
-  systemctl is-active -q etcd.service || return 0
-  error=$(etcdctl --command-timeout=3s endpoint hashkv --rev=9223372036854775807 2>&1) && return
-  case $error in *'future revision'*) ;; *) printf '%s\n' "$error" | last_lines 3 ;; esac
-}
-
 # The metrics have both numbers, but an etcd at its limit may not answer.
 open_files() { # UNIT: prints the number of open files of its main process, and their limit
   proc=/proc/$(systemctl show -p MainPID --value "$1")

@@ -8,15 +8,18 @@ import {
 import { showLog } from '../../../lib/ssh/arguments.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { listed } from '../../../lib/util/text.ts'
 import { adminUsers } from '../clients/users.ts'
 import { lostSettingsFile } from '../cluster/lost-settings.ts'
 import { copiedEntry } from '../cluster/member-list.ts'
+import { readProcess } from '../cluster/process.ts'
 import { inspectMembers, type Member, tlsPhaseFor } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
+import { openings } from '../config/harms.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
 import { clientCaFile, pair, revokedFile } from '../inventory/paths.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
-import { readableCertificates } from '../pki/certificate.ts'
+import { inspectCertificate, readableCertificates } from '../pki/certificate.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
 import { restartIfCaChanged } from '../pki/trusted-cas.ts'
 import { fileShortage } from './open-files.ts'
@@ -64,6 +67,35 @@ const missingRole = async (member: Member): Promise<EtcdctlFault> => {
   }
 }
 
+/** Why etcdctl fails, if only a restart gives etcd the TLS settings of its files. */
+const wrongProcess = async (member: Member, error: string): Promise<string | undefined> => {
+  if (member.tlsPhase !== 'tls') return
+  // Only with client-cert-auth does etcd take the user from a certificate.
+  if (error.includes('user name is empty')) {
+    const admin = inspectCertificate((await member.text(pair('client').certificate)) ?? '')
+    return admin?.commonName && 'it was started without client-cert-auth, so etcdctl cannot log in'
+  }
+  const running = /tls: |x509: |client preface/.test(error) && (await readProcess(member))?.settings
+  if (!running || member.hasUnverifiedChange) return
+  const keys = openings(running, { cluster: member.cluster, member, phase: 'tls' })
+    .map(({ key }) => key)
+    .filter(key => /^(cert-file|trusted-ca-file|listen-client-urls)$/.test(key))
+    .filter(key => running[key] !== member.settings?.[key])
+  if (keys.length) return `it was started with a wrong ${listed(keys)}, so etcdctl cannot connect`
+}
+
+/** The last test of 04-cluster asks other members too, so all affected members restart in one run. */
+const restartWithFiles = async (member: Member): Promise<Advice> => {
+  const affected = await hostsWhere(
+    member.cluster.members,
+    async one => one === member || (one.isActive && wrongProcess(one, (await readError(one)) ?? '')),
+  )
+  return [
+    'restart it with the settings of the inventory:',
+    runbookCommand('04-cluster', '--restart', listOption('--limit', affected)),
+  ]
+}
+
 const missingFile = async ({ file, settings }: Member): Promise<string | undefined> => {
   if (!(await file(pair('client').certificate))) return 'admin certificate'
   if (!(await file(clientCaFile))) return 'client CA'
@@ -77,6 +109,8 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
   const fault = (cause: EtcdctlCause, why: string, next: Advice) => ({ member, cause, why, next })
   if (error.includes('no etcdctl'))
     return fault('binary', 'there is no etcdctl on its host', runbookCommand('01-install'))
+  const wrong = await wrongProcess(member, error)
+  if (wrong) return fault('settings', wrong, await restartWithFiles(member))
   if (/permission denied|user name is empty|user (name )?not found/.test(error)) return missingRole(member)
   if (error.includes('connection refused'))
     return fault('settings', `its client port ${cluster.etcd.clientPort} is closed`, [

@@ -11,6 +11,8 @@ import { readStatus } from '../../../../runbooks/etcd/health/status/status.ts'
 import { configFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { restartEtcd } from '../../../../runbooks/etcd/service/restart.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import type { Machine } from '../../simulation/machine.ts'
 import type { Hosts } from '../../simulation/simulation.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { edited, lose, restarted, type Secured, secured, skipWaits, smaller, withEtcd } from './fixture.ts'
@@ -301,8 +303,43 @@ describe('A member runs what its files have', () => {
       edit(w, 2, withoutCopyOfConfig, unitFile)
       await startWith(w, text => text)
       if (finding) await restartsOnlyEtcd2(w, finding)
-      else assert.deepEqual([await w.run(all), await findings(w)], [0, ''])
+      else assert.deepEqual([await w.run(all), restarted(w), await findings(w)], [1, [], ''])
     })
+
+  for (const [error, from, to, cause] of [
+    [
+      'etcdserver: user name is empty',
+      'client-cert-auth: true',
+      'client-cert-auth: false',
+      'without client-cert-auth',
+    ],
+    [
+      'remote error: tls: unknown certificate authority',
+      'trusted-ca-file: /etc/etcd/ssl/client-ca.crt',
+      'trusted-ca-file: /root/ca.crt',
+      'with a wrong trusted-ca-file',
+    ],
+  ] as const)
+    for (const [book, words] of [
+      [cluster, ['--restart', '--limit', 'etcd2']],
+      [all, []],
+    ] as const)
+      test(`${book.name} restarts a leader that rejects etcdctl because it was started ${cause}`, async () => {
+        const rejects = (m: Machine) => m.loaded?.includes(to)
+        const w: Secured = await secured([], {
+          output: (m, script) => (script === 'etcdctl_error' && rejects(m) ? `Error: ${error}` : undefined),
+          functions: { 'etcdctl move-leader': () => `Error: ${error}` },
+        })
+        await startWith(w, text => text.replace(from, to))
+        w.database.leader = 'etcd2'
+        const { message, details } = await w.run(maintenance).catch(error => error)
+        assert.match(
+          adviceText([message, details.next]),
+          new RegExp(`was started ${cause}.*04-cluster.ts --restart --limit etcd2$`, 's'),
+        )
+        await w.run(book, [...words])
+        assert.deepEqual([restarted(w), await findings(w)], [['etcd2'], ''])
+      })
 
   test('a peer URL with another scheme fails status, and all.ts corrects it', async () => {
     const w = await secured([], {
