@@ -34,6 +34,7 @@ import {
   clientOutage,
   hostDown,
   keptBack,
+  mayPausePatroni,
   standbysOf,
   unfinishedPackageUpgrade,
 } from './tasks/18-reboot/checks.ts'
@@ -120,6 +121,8 @@ export default runbook(
     for (const machine of planned) {
       if (outdated.includes(machine)) await upgrade(run, machine)
       if (await isDue(machine)) await reboot(run, machine)
+      // A paused Patroni does not start its replica on this machine.
+      await endPauses(run)
     }
 
     const marked = options.dryRun
@@ -167,7 +170,8 @@ async function checkAndAsk(run: Run<'upgrade'>, machines: Host[], outdated: Host
   if (members.length) await etcdService(run).diagnose?.()
 
   const outages = await allProblems(machines.map(clientOutage))
-  await run.checkRealRun('Check the effect on clients', harmOfStop(run, machines.flatMap(hostsOn)), outages)
+  const harm = harmOfStop(run, machines.flatMap(hostsOn), { pauses: await mayPausePatroni(run, machines) })
+  await run.checkRealRun('Check the effect on clients', harm, outages)
   await report(notice(`order: ${names(machines)}; one at a time, each verified before the next`))
   const effect = outages.length
     ? 'Clients of a load balancer get no answer while it reboots.'
@@ -218,8 +222,6 @@ async function reboot(run: Run<'upgrade' | 'boot-timeout'>, machine: Host) {
   await run.change(`Reboot ${machine.name}`, [machine], () => whileOutOfService(run, machine, work), {
     timeout,
   })
-  // A paused Patroni does not start its replica on this machine.
-  await endPauses(run)
 }
 
 /** Runs `work` while other machines serve the clients, then waits until this machine is healthy. */
@@ -238,7 +240,9 @@ async function whileOutOfService(run: Run<'upgrade'>, machine: Host, work: () =>
     await work()
     await returnToService(run, machine, endDrain)
   }
-  await (member ? whileOthersServe(run, member, turn, () => cannotReboot(run, machine)) : turn())
+  if (!member) return turn()
+  const pauses = await mayPausePatroni(run, [machine])
+  await whileOthersServe(run, member, turn, () => cannotReboot(run, machine), { pauses })
 }
 
 /** systemd stops the `dependents` together with HAProxy, but does not start them again. */

@@ -16,6 +16,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { Secret } from '../../../lib/util/secret.ts'
 import { linesOf, listedFew } from '../../../lib/util/text.ts'
 import { inspect } from '../cluster/state.ts'
+import { refusesWrites } from '../cluster/writes.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { leadsTo } from './namespace.ts'
 import { endPause, MAX_COMMANDS } from './patroni-commands.ts'
@@ -75,7 +76,14 @@ export const notPaused = async (
 /** A node that has lost etcd does not notice a pause. Only the lease of a leader shows that the primary will. */
 export const cannotPause = async (cluster: Cluster, prefix: string): Promise<Problem | undefined> => {
   const { config, leader } = await readPatroniKeys(cluster, prefix)
-  if (showsPause(config) || (config && leader)) return
+  if (showsPause(config)) return
+  const noWrites = await refusesWrites(await inspect(cluster))
+  if (noWrites)
+    return refused(`Patroni (${prefix}) cannot be paused while etcd refuses writes`, {
+      because: noWrites.details.because,
+      next: [noWrites.details.next, 'Then run the same command again.'],
+    })
+  if (config && leader) return
   return refused(`Patroni (${prefix}) has no leader, so it cannot be paused`, {
     because:
       'without a pause, a restart of Patroni stops PostgreSQL, and a lagging replica can become the primary',
@@ -195,7 +203,10 @@ export async function removeOwnPause({ cluster, change }: Run, prefix: string): 
 }
 
 async function resume(cluster: Cluster, prefix: string) {
-  if (isOwnPause(await readPatroniKeys(cluster, prefix))) await stopIf(untilLeaderRenews(cluster, prefix))
+  if (isOwnPause(await readPatroniKeys(cluster, prefix))) {
+    await stopIf(untilLeaderRenews(cluster, prefix))
+    await stopIf(waitFor(cluster, async () => refusesWrites(await inspect(cluster)), 10))
+  }
   await deleteMarker(cluster, prefix)
   if (cluster.isPlan()) return
   if (showsPause((await readPatroniKeys(cluster, prefix)).config))

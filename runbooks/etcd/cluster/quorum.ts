@@ -61,7 +61,7 @@ const cutLinksOf = async (state: ClusterState): Promise<CutLink[]> => {
   )
 }
 
-const countVoters = ({ lists, members }: ClusterState): number =>
+export const countVoters = ({ lists, members }: ClusterState): number =>
   (lists[0]?.members.filter(({ isLearner }) => !isLearner) ?? members).length
 
 /**

@@ -209,8 +209,15 @@ const primariesOn = async ({ cluster, address }: Host): Promise<string[]> => {
     .map(({ prefix }) => prefix)
 }
 
+const runsPrimary = async (machine: Host) =>
+  (await machine.output('runs_patroni_primary || read_failed grep 1')) !== undefined
+
+/** A paused Patroni neither replaces a primary that reboots, nor starts it again. Only --allow-downtime reboots a primary. */
+export const mayPausePatroni = async ({ options }: Run, machines: Host[]): Promise<boolean> =>
+  !options.allowDowntime || !(await hostsWhere(machines, runsPrimary)).length
+
 const hasPatroniPrimary = async (run: Run, machine: Host) =>
-  (await machine.output('runs_patroni_primary || read_failed grep 1')) !== undefined &&
+  (await runsPrimary(machine)) &&
   notRebooting(machine, 'it runs the PostgreSQL primary of a Patroni cluster', {
     next: [
       'reboot the other machines first.',
