@@ -48,15 +48,18 @@ export const undoInInventory = (member: Member, key: DirectoryKey): Advice =>
 export const undoOnHost = (member: Member, key: DirectoryKey, current: string): Advice => {
   const { name, cluster, style = 'file' } = member
   const value = wantedValue(member, key)
-  const move = [
-    'mv',
-    '-T',
-    isPath(current) ? current : 'DIRECTORY',
-    value ?? walFilesDirectory(cluster, member),
-  ]
+  const [from, data] = [isPath(current) ? current : 'DIRECTORY', dataDirectory(cluster, member)]
+  // Only `member` moves, because the edited data-dir can be the parent of the right one.
+  const commands =
+    key === 'data-dir'
+      ? [
+          ['install', '-d', '-o', 'etcd', '-g', 'etcd', '-m', '700', data],
+          ['mv', '-T', `${from}/member`, `${data}/member`],
+        ]
+      : [['mv', '-T', from, walFilesDirectory(cluster, member)]]
   return [
-    `${key} was edited on ${name}. While the other members serve, stop etcd and move the directory back:`,
-    onHost(member, `systemctl stop ${UNIT} && ${commandLine(move)}`),
+    `${key} was edited on ${name}. While the other members serve, stop etcd and move its files back:`,
+    onHost(member, [['systemctl', 'stop', UNIT], ...commands].map(words => commandLine(words)).join(' && ')),
     `Edit ${STYLES[style].path} on ${name}: ${value ? `set ${key} to ${value}` : `remove ${key}`}. Then start the member:`,
     runbookCommand('04-cluster', '--limit', name),
     MOVE_DATA,

@@ -161,9 +161,15 @@ test('the advice never restores into an existing managed cluster', async () => {
 })
 
 test('a changed data directory in the inventory is refused', async () => {
-  const config = '# Managed by etcd-runbooks\nname: etcd1\ndata-dir: /var/lib/etcd\n'
-  const error = await refusal({ ...otherEtcd('active'), texts: { '/etc/etcd/etcd.yaml': config } })
-  assert.match(adviceText(error.details.next), /^set etcd\.dataBase back/)
+  for (const [path, advice] of [
+    ['/srv/etcd1.etcd', /^set etcd\.dataBase back to \/srv\./],
+    // No inventory gives this path.
+    ['/var/lib/etcd', /^data-dir was edited.*mv -T \/var\/lib\/etcd\/member \S+etcd1.etcd\/member/s],
+  ] as const) {
+    const texts = { '/etc/etcd/etcd.yaml': `# Managed by etcd-runbooks\nname: etcd1\ndata-dir: ${path}\n` }
+    const error = await refusal({ ...otherEtcd('active', `other ${path}`), texts })
+    assert.match(adviceText(error.details.next), advice)
+  }
 })
 
 test('managed data, no data and the data of an unfinished bootstrap pass', async () => {
