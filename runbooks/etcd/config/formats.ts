@@ -74,8 +74,10 @@ export const asYaml = memoize((json): string => {
   const { Document, visit } = yaml()
   const document = new Document(JSON.parse(json), { version: '1.1' })
   visit(document, {
-    Scalar: (_, node) => {
-      if (typeof node.value === 'string' && /^0o[0-7]+$/.test(node.value)) node.type = 'QUOTE_DOUBLE'
+    Scalar: (place, node) => {
+      // The inventory accepts a name with `x-` only in quotes.
+      const needsQuotes = place === 'key' ? /^(0o[0-7]+$|x-)/ : /^0o[0-7]+$/
+      if (typeof node.value === 'string' && needsQuotes.test(node.value)) node.type = 'QUOTE_DOUBLE'
     },
   })
   return document.toString({ lineWidth: 0 })

@@ -54,14 +54,22 @@ export const rangeOf = (node: unknown): Range => {
   return [start, end]
 }
 
-export type Location = { source: InventorySource; path: Path }
+export type Location = {
+  source: InventorySource
+  path: Path
+  /** The keys of the nearest section around the value. */
+  outerKeys?: KnownKeys
+}
+/** The type of a value. A section also has its keys. */
+export type Readable = { read: (value: unknown, location: Location) => unknown; keys?: KnownKeys }
+export type KnownKeys = Record<string, { type: Readable }>
 
 /** Whether the file sets a key. Otherwise its value is a default. */
 export const has = ({ source, path }: Location): boolean => source.ranges.has(pathKey(path))
 
-/** Whether the file has this value in quotes. */
-export const isQuoted = (location: Location): boolean =>
-  has(location) && /["']/.test(location.source.text.charAt(rangeAt(location, 'value')[0]))
+/** Whether the file has this value, or its key, in quotes. */
+export const isQuoted = (location: Location, part: 'key' | 'value' = 'value'): boolean =>
+  has(location) && /["']/.test(location.source.text.charAt(rangeAt(location, part)[0]))
 
 /** The position of a key or its value. A missing key gets the position of its parent. */
 const rangeAt = ({ source, path }: Location, part: 'key' | 'value'): Range =>

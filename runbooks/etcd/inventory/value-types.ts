@@ -1,5 +1,6 @@
 import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
 import { addError, isQuoted, type Location, label, pathKey, quoted } from './errors.ts'
+import { isMap, misplacedEntry, namedItems } from './slips.ts'
 
 /** The type of a value in the inventory. */
 export type ValueType<T> = {
@@ -138,6 +139,8 @@ export const list = <T>(item: ValueType<T>): ValueType<T[]> => ({
   read: (value, location) => {
     if (value === null) return invalid(location, 'has no value. Write a list, or remove the key')
     const items = Array.isArray(value) ? value : [value]
+    const named = namedItems(item, items, location)
+    if (named) return invalid(location, named)
     return items.map((one, index) => {
       const place = child(location, index)
       // YAML reads `a, b`, and two lines without dashes, as one text.
@@ -151,9 +154,6 @@ export const list = <T>(item: ValueType<T>): ValueType<T[]> => ({
     })
   },
 })
-
-const isMap = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /** A map whose keys are validated elsewhere. `null` counts as empty. */
 export const anyMap: ValueType<Record<string, unknown>> = {
@@ -178,8 +178,10 @@ export const mapOf = <T>(
     const size = Object.keys(value ?? {}).length
     if (size > limit) return invalid(location, `has ${size} ${what}s. The limit is ${limit}`)
     const entries = Object.entries(value ?? {}).map(([name, one]) => {
-      const error = validator(name)
       const entry = child(location, name)
+      const slip = misplacedEntry(what, type, one, entry)
+      if (slip) return [name, addError(entry, slip, 'key')]
+      const error = validator(name)
       if (error) addError(entry, `the ${what} ${quoted(name)} ${error}`, 'key')
       return [name, type.read(one, entry)]
     })
@@ -245,7 +247,8 @@ export const section = <K extends Keys>(keys: K): Section<K> => {
       }
       const values = all.flatMap(([name, key]) => {
         const one = Object.hasOwn(given, name) ? given[name] : structuredClone(key.default)
-        if (one !== undefined) return [[name, key.type.read(one, child(location, name))]]
+        if (one !== undefined)
+          return [[name, key.type.read(one, { ...child(location, name), outerKeys: keys })]]
         // Do not report a misspelled key as missing, too.
         if (key.required && !unknown.length) invalid(location, `has no \`${name}\`. Add ${key.type.expected}`)
         return []

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { HEADER } from '../../../../lib/resources/files.ts'
 import {
+  asYaml,
   commandOf,
   environmentValue,
   execWord,
@@ -14,8 +15,14 @@ import {
   renderFlags,
   unitLines,
 } from '../../../../runbooks/etcd/config/formats.ts'
+import { loaded } from '../inventory/helper.ts'
 import { awkward } from './any-settings.ts'
 import { input } from './fixture.ts'
+
+test('a generated inventory can have names with x-', () => {
+  const text = asYaml(JSON.stringify({ clusters: { 'x-ray': { members: { 'x-1': '10.0.0.11' } } } }))
+  assert.equal(loaded(text)[0]!.members[0]!.name, 'x-1')
+})
 
 test('words for ExecStart are escaped and quoted', () => {
   assert.equal(execWord('--name=etcd1'), '--name=etcd1')
