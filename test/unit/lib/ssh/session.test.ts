@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { Problem } from '../../../../lib/errors/problem.ts'
 import { keepSessionsAlive } from '../../../../lib/ssh/heartbeat.ts'
+import { loginError } from '../../../../lib/ssh/login-errors.ts'
 import { type ConnectOptions, connect } from '../../../../lib/ssh/session.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -129,6 +130,14 @@ test('a connection that sshd drops is tried again, one that it refuses is not', 
     undefined,
   ])
   assert.deepEqual(await tries('ssh: connect to host 10.0.0.11 port 22: Connection refused'), [1, 3])
+})
+
+test('a connection that sshd always closes names both limits of sshd', () => {
+  const stderr = 'kex_exchange_identification: read: Connection reset by peer'
+  assert.match(
+    loginError('etcd1', { host: '10.0.0.11' }, { stderr }).details.because!,
+    /MaxStartups.*PerSourcePenalties/,
+  )
 })
 
 test('an ssh failure exits with 3, the reason and advice', async t => {
