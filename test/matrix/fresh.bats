@@ -51,3 +51,19 @@ teardown_file() { lab_down; }
   snapshot=$(grep -oE '/[^ ]+\.db$' <<<"$output")
   grep -q '"restored":true' "${snapshot%.db}.json"
 }
+
+@test "revocation: every member refuses a revoked certificate" {
+  local pki=$ROOT/test/lab/pki/$LAB old=$BATS_TEST_TMPDIR/old new=$BATS_TEST_TMPDIR/new member
+  connects() { curl -fsSk --cert "$1" "https://$(address "$2"):2379/version"; } # CERTIFICATE MEMBER
+  echo '    access: { app: /app/ }' >>"$INVENTORY"
+  runbook 13-client-access --yes
+  cat "$pki"/access/app/app.{crt,key} >"$old"
+  connects "$old" etcd1
+  mkdir -p "$pki/revoked" && cp "$pki/access/app/app.crt" "$pki/revoked/"
+  runbook 13-client-access --yes
+  cat "$pki"/access/app/app.{crt,key} >"$new"
+  for member in $MEMBERS; do
+    run ! connects "$old" "$member"
+    connects "$new" "$member"
+  done
+}
