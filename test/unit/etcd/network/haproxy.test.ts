@@ -61,8 +61,13 @@ test('a DNS name falls back to its last known address, which changes only if the
 
 test('health checks use GET and mutual TLS', async () => {
   const text = await configured(TLS)
-  assert.match(text, /http-check send meth GET uri \/readyz /)
+  assert.match(text, /http-check send meth GET uri \/readyz$/m)
   assert.ok(text.includes(`check-ssl verify required ca-file ${balancerSsl.ca} crt ${balancerSsl.check}`))
+})
+
+test('no health check has a Host header, which HAProxy 3.3 would verify instead of the member’s name', async () => {
+  for (const version of ['3.5.16', '3.7.5'])
+    assert.doesNotMatch(await configured(TLS, cluster({ version })), /hdr Host/)
 })
 
 test('health checks use plain HTTP while a member has no TLS', async () => {
@@ -71,7 +76,7 @@ test('health checks use plain HTTP while a member has no TLS', async () => {
 
 test('the health path works on the oldest running version, and ignores NOSPACE', async () => {
   const page = async (version: string, running = version) =>
-    / uri (\S+) /.exec(
+    / GET uri (\S+)$/m.exec(
       await configured(
         { ...TLS, 'etcd3 output member_status': `id 1\nversion ${running}\nhasLeader 1` },
         cluster({ version }),
