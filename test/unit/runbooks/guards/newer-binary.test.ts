@@ -22,7 +22,7 @@ for (const [version, message] of [
   [NEW, /older than the running etcd 3.6.17/],
   ['3.7.1', /^An upgrade is not finished/],
 ] as const)
-  for (const book of [install])
+  for (const book of [install, all])
     test(`${book.name} refuses a binary of ${version} before its first change`, async () => {
       const w = await upgradedByHand(version)
       w.on('etcd1').files.delete('/etc/profile.d/etcd.sh')
