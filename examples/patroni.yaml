@@ -8,7 +8,9 @@ clusters:
     ssh:
       user: admin                 # needs sudo
     etcd:
-      version: 3.7.4              # a new release of the runbooks then changes no version
+      version: 3.7.5              # a new release of the runbooks then changes no version
+    pki:
+      leafDays: 365               # needs the nightly renewal
     firewall:
       tool: nftables
       clients: []                 # only the nodes below may connect

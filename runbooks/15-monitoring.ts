@@ -1,7 +1,7 @@
 import { basename, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { notice, runbookCommand, warning } from '../lib/errors/problem.ts'
-import { hostsWhere } from '../lib/steps/host.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../lib/steps/host.ts'
 import { partOf } from '../lib/steps/run.ts'
 import { quote } from '../lib/util/quote.ts'
 import { names } from '../lib/util/text.ts'
@@ -13,9 +13,12 @@ import { schedulePeriod } from './etcd/backup/schedule.ts'
 import { quorum } from './etcd/cluster/state.ts'
 import { template } from './etcd/config/template.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
+import { clientCaFile, peerCaFile } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
 import { scrapedLoadBalancers, targetFiles } from './etcd/network/scrape-targets.ts'
+import { inspectCertificate, YEAR } from './etcd/pki/certificate.ts'
+import { daysToReplaceCa } from './etcd/pki/validity.ts'
 import { dashboard } from './tasks/15-monitoring/grafana.ts'
 import { ensureLocalFiles } from './tasks/15-monitoring/local-files.ts'
 
@@ -53,7 +56,7 @@ export default runbook(
         cluster: cluster.name,
         isLoopbackOnly: !cluster.monitoring.from.length,
       }),
-      'alerts.yml': template('alerts.yml', alertValues(cluster, await schedulePeriod(cluster.members))),
+      'alerts.yml': template('alerts.yml', await alertValues(cluster)),
       'dashboard.json': `${JSON.stringify(dashboard, null, 2)}\n`,
     })
 
@@ -95,8 +98,16 @@ function targetOptions({ name, inventory }: ClusterSpec) {
   return `${file === 'hosts.yaml' ? '' : `--hosts ${quote(file)} `}--cluster ${name}`
 }
 
-/** The values of alerts.yml, for a cluster that takes a backup every `backupSeconds`. */
-function alertValues(cluster: ClusterSpec, backupSeconds = DAY) {
+/** How long before its expiry this CA fires an alert. That is never later than 60 days. */
+async function caSeconds(members: Host[], path: string) {
+  const cas = (await onAll(reachable(members), member => member.text(path))).flatMap(
+    (pem = '') => inspectCertificate(pem) ?? [],
+  )
+  return (cas.length ? Math.max(60, ...cas.map(daysToReplaceCa)) : YEAR) * DAY
+}
+
+/** The values of alerts.yml. */
+async function alertValues(cluster: Cluster) {
   const { name, members, pki } = cluster
   return {
     cluster: name,
@@ -104,8 +115,10 @@ function alertValues(cluster: ClusterSpec, backupSeconds = DAY) {
     members: members.length,
     quorum: quorum(members.length),
     // Short-lived certificates must not fire the alert all the time.
-    renewalSeconds: Math.min(14, pki.leafDays / 4) * DAY,
-    backupSeconds,
+    renewalSeconds: Math.min(14, (pki.leafDays ?? YEAR) / 4) * DAY,
+    clientCaSeconds: await caSeconds(members, clientCaFile),
+    peerCaSeconds: await caSeconds(members, peerCaFile),
+    backupSeconds: (await schedulePeriod(members)) ?? DAY,
     hasLoadBalancers: scrapedLoadBalancers(cluster).length > 0,
     virtualIp: cluster.virtualAddress?.address ?? '',
     hasCopies: Boolean(cluster.backup.elsewhere),

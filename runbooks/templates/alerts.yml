@@ -85,11 +85,12 @@ groups:
             Find the corrupt member: npx zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdCertificateExpiring
-        # A CA fires earlier, because all its clients need new certificates.
+        # A CA fires up to a year ahead, because all its clients need new certificates.
         expr: >-
           min by (member, certificate) (
           etcd_certificate_not_after_timestamp_seconds{etcd_cluster="{{ cluster }}"} - time() < {{ renewalSeconds }} or
-          etcd_certificate_not_after_timestamp_seconds{etcd_cluster="{{ cluster }}", certificate=~".*-ca.crt"} - time() < 60 * 86400)
+          etcd_certificate_not_after_timestamp_seconds{etcd_cluster="{{ cluster }}", certificate="client-ca.crt"} - time() < {{ clientCaSeconds }} or
+          etcd_certificate_not_after_timestamp_seconds{etcd_cluster="{{ cluster }}", certificate="peer-ca.crt"} - time() < {{ peerCaSeconds }})
         for: 5m
         labels: { severity: warning, cluster: '{{ cluster }}' }
         annotations:

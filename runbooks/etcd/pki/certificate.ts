@@ -21,7 +21,7 @@ export type CertificateSpec = {
   sans: San[]
   /** Empty for a CA. */
   purposes: Purpose[]
-  /** The lifetime. A certificate never outlives its CA. */
+  /** The lifetime. A certificate never outlives its CA, so Infinity means as long as the CA. */
   days: number
   algorithm: KeyAlgorithm
   isCa?: boolean
@@ -73,6 +73,12 @@ export type CertificateFacts = NonNullable<ReturnType<typeof inspectCertificate>
 
 /** `2026-09-01` */
 export const day = (date: string | Date): string => new Date(date).toISOString().slice(0, 10)
+
+/** The form of the serial numbers that `serialAndDates` makes. */
+export const ISSUED_SERIAL = /^[4-7][\dA-F]{31}$/
+
+/** Days. */
+export const YEAR = 365
 
 /** Milliseconds. Certificates are backdated, because the clock of a host may be behind. */
 export const BACKDATED = 5 * 60_000

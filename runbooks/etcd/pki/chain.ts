@@ -43,12 +43,18 @@ export const rootAboveIntermediate = (pem: string, cas: string) => {
   }
 }
 
-/** The issuer that expires first, if it expires before the certificate. The certificate stops working at that time. */
-export const limitingIssuer = (pem: string, cas: string, now: Date) => {
-  const path = certificationPath(pem, cas, now)
-  const [first] = path.toSorted((a, b) => endOf(a) - endOf(b))
-  if (!first || first === path[0]) return undefined
+/** The issuer that expires first, unless the certificate expires before it. A new certificate would not work longer. */
+export const endingIssuer = (pem: string, cas: string, now: Date) => {
+  const [leaf, ...issuers] = certificationPath(pem, cas, now)
+  const [first] = issuers.toSorted((a, b) => endOf(a) - endOf(b))
+  if (!first || endOf(first) > endOf(leaf!)) return undefined
   return { name: nameOf(first.subject), notAfter: new Date(first.validTo) }
+}
+
+/** The `endingIssuer`, if it expires before the certificate. The certificate stops working at that time. */
+export const limitingIssuer = (pem: string, cas: string, now: Date) => {
+  const issuer = endingIssuer(pem, cas, now)
+  return issuer && issuer.notAfter.getTime() < endOf(readableCertificates(pem)[0]!) ? issuer : undefined
 }
 
 /** The advice for an external CA that expires. A new certificate from the same issuer would not help. */

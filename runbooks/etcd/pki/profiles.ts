@@ -1,8 +1,16 @@
-import type { KeyObject } from 'node:crypto'
+import { createPublicKey, type KeyObject } from 'node:crypto'
 import { isIP } from 'node:net'
 import { type ClusterSpec, type HostSpec, srvTarget } from '../inventory/cluster.ts'
-import { type CaKind, hasProvidedCertificates } from './ca.ts'
-import { type CertificateSpec, type Purpose, type San, sansOf } from './certificate.ts'
+import { type Ca, type CaKind, hasProvidedCertificates } from './ca.ts'
+import {
+  type CertificateSpec,
+  certificatesIn,
+  nameOf,
+  type Purpose,
+  type San,
+  sansOf,
+  YEAR,
+} from './certificate.ts'
 import { keyIdentifier } from './keys.ts'
 
 /** With authentication on, the common name is the etcd user (etcd docs, "Role-based access control"). */
@@ -38,14 +46,39 @@ const leaf = (
   algorithm: pki.algorithm,
   sans: sansOf(names),
   purposes,
-  days: pki.leafDays,
+  days: pki.leafDays ?? YEAR, // see `withLifetime`
 })
+
+const caName = (cluster: ClusterSpec, kind: CaKind, id: string) =>
+  named(cluster.name, `etcd ${kind} CA ${id}`)
 
 /** A CA. Its name contains a part of its key identifier, so two CAs never have the same name. */
 export const caSpec = (cluster: ClusterSpec, kind: CaKind, key: KeyObject): CertificateSpec => {
-  const name = named(cluster.name, `etcd ${kind} CA ${keyIdentifier(key).toString('hex').slice(0, 8)}`)
+  const name = caName(cluster, kind, keyIdentifier(key).toString('hex').slice(0, 8))
   return { ...leaf(cluster, name, [], []), days: cluster.pki.caDays, isCa: true }
 }
+
+/** Whether the runbooks created this CA for this cluster, and no other CA has cross-signed it. pki/ can also have a copy of any CA. */
+const servesOnlyThisCluster = (cluster: ClusterSpec, kind: CaKind, { files, facts, key, chain }: Ca) =>
+  !files.given &&
+  facts.commonName === caSpec(cluster, kind, createPublicKey(key)).commonName &&
+  certificatesIn(chain)
+    .map(({ issuer }) => nameOf(issuer))
+    .every(name => name === caName(cluster, kind, name.slice(-8)))
+
+/**
+ * By default, a certificate lasts as long as its CA. With the user's own CA it lasts a year: other services may trust
+ * that CA, and they do not read the revocation list.
+ */
+export const withLifetime = (
+  cluster: ClusterSpec,
+  kind: CaKind,
+  ca: Ca,
+  spec: CertificateSpec,
+): CertificateSpec =>
+  !cluster.pki.leafDays && servesOnlyThisCluster(cluster, kind, ca)
+    ? { ...spec, days: Number.POSITIVE_INFINITY }
+    : spec
 
 /**
  * A server certificate. It covers the load balancers, which pass TLS through.

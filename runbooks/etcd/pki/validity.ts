@@ -2,6 +2,7 @@ import type { KeyObject, X509Certificate } from 'node:crypto'
 import type { Advice } from '../../../lib/errors/problem.ts'
 import { command } from '../../../lib/util/quote.ts'
 import {
+  BACKDATED,
   type CertificateSpec,
   certificatesIn,
   covers,
@@ -14,6 +15,7 @@ import {
   type Purpose,
   readableCertificates,
   sanValue,
+  YEAR,
 } from './certificate.ts'
 import { newestVersions } from './chain.ts'
 import { algorithmOf } from './keys.ts'
@@ -218,11 +220,29 @@ const nameFault = (leaf: X509Certificate, sans: string[]): Fault | undefined => 
 
 const list = (words: readonly string[]) => words.join(', ') || 'none'
 
+type Dates = { notBefore: Date; notAfter: Date }
+const DAY = 86_400_000
+
 /** Renewal starts when a third of the lifetime is left, which leaves time for failed runs. */
-export const isDueForRenewal = (
-  { notBefore, notAfter }: { notBefore: Date; notAfter: Date },
-  now: Date,
-): boolean => notAfter.getTime() - now.getTime() < (notAfter.getTime() - notBefore.getTime()) / 3
+export const isDueForRenewal = ({ notBefore, notAfter }: Dates, now: Date): boolean =>
+  notAfter.getTime() - now.getTime() < (notAfter.getTime() - notBefore.getTime()) / 3
+
+/** How many days before its expiry a CA is reported: a year, or half of a short life. A new CA needs work on the clients. */
+export const daysToReplaceCa = (ca: Dates): number =>
+  Math.min(YEAR, Math.floor(daysLeft(ca, ca.notBefore) / 2))
+
+/** `days` is the lifetime of a new certificate. */
+const whyRenew = (certificate: Dates, days: number, ca: Dates, now: Date): string | undefined => {
+  const { notBefore, notAfter } = certificate
+  // A new certificate would expire with the CA too, so only a new CA helps.
+  if (notAfter >= ca.notAfter && now.getTime() + days * DAY >= ca.notAfter.getTime()) return
+  if (!Number.isFinite(days)) return 'it expires before its CA, and pki.leafDays is not set'
+  if (isDueForRenewal(certificate, now))
+    return `less than a third of its lifetime is left (${daysLeft(certificate, now)} days)`
+  // Otherwise a shorter lifetime would apply only after years.
+  if (isDueForRenewal({ notBefore, notAfter: new Date(notBefore.getTime() + BACKDATED + days * DAY) }, now))
+    return `it is older than two thirds of ${days} days`
+}
 
 /** Why an issued certificate must be reissued, such as `it expired on …`. Undefined if it can stay. */
 export const whyReissue = (
@@ -245,7 +265,5 @@ export const whyReissue = (
   const sans: string[] = spec.sans
   const superfluous = facts.sans.filter(san => !sans.includes(san))
   if (superfluous.length) return `it still covers ${list(superfluous)}`
-  return isDueForRenewal(facts, now)
-    ? `less than a third of its lifetime is left (${daysLeft(facts, now)} days)`
-    : undefined
+  return whyRenew(facts, spec.days, inspectCertificate(ca)!, now)
 }

@@ -25,7 +25,7 @@ export async function showCertificates({ cluster, hosts, table, report }: Run) {
   const rows = (await onAll(hosts, rowsOf)).flat()
   const columns = ['host', 'pair', 'common name', 'for', 'valid until', 'names']
   if (rows.length) table({ columns, rows, optional: ['for', 'common name'] })
-  if (!from && longest > leafDays)
+  if (!from && leafDays && longest > leafDays)
     await report(
       notice(`pki.leafDays is ${leafDays}, but a certificate has ${longest} days left.`, {
         next: [

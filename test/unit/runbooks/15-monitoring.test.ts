@@ -174,8 +174,8 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
   ],
   ['a certificate ends in 13 days', { [CERTIFICATE]: '1123200x60' }, 6, ['EtcdCertificateExpiring']],
   [
-    'a CA expires in 59 days',
-    { [CERTIFICATE.replace('server/tls.crt', 'peer-ca.crt')]: '5097600x60' },
+    'a CA expires in 364 days',
+    { [CERTIFICATE.replace('server/tls.crt', 'peer-ca.crt')]: '31449600x60' },
     6,
     ['EtcdCertificateExpiring'],
   ],

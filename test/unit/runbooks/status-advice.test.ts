@@ -54,7 +54,7 @@ const CASES: [kind: string, title: string, cause: (w: Secured, t: TestContext) =
   ['alarm-nospace', 'a full database', w => w.fill()],
   ['fragmentation', 'a fragmented database', w => Object.assign(w.on('etcd2'), { size: 1e9 })],
   ['quota', 'a file near its quota', w => Object.assign(w.on('etcd2'), { size: 7.9e9 })],
-  ['certificate', 'certificates that expire soon', (_, t) => later(t, 350)],
+  ['certificate', 'CAs that expire within a year', (_, t) => later(t, 3300)],
   ['certificate', 'a damaged certificate', edit(paths.pair('server').certificate, () => 'x')],
   ['certificate', 'a damaged CA file', edit(paths.peerCaFile, text => text.slice(0, 99))],
   ['cis-1.1.7', 'an open unit', opened(paths.unitFile)],
@@ -125,7 +125,7 @@ test('status warns about a short-lived certificate only when 05-pki renews it', 
 })
 
 test('status advises a new CA, not new certificates, if they expire with their CA', async t => {
-  const w = await secured(['pki: { caDays: 400 }'])
+  const w = await secured(['pki: { caDays: 400, leafDays: 365 }'])
   later(t, 380)
   await w.run(pki)
   t.mock.timers.tick(16 * 86_400_000)

@@ -61,6 +61,7 @@ export const SYSTEM_COMMANDS: ShellFunctions = {
   test_member_certificates: () => {},
   test_check_certificate: () => {},
   mark_installed: () => {},
+  close_connections: (m, [marker]) => put(m, marker!, [], { text: 'closed\n', modified: 1 }),
   'apt-get install': (m, words) => put(m, `package ${words.at(-1)}`, []),
 }
 

@@ -6,12 +6,12 @@ import { attempt } from '../../../../lib/util/functions.ts'
 import { type ClientFolder, clientFolders, hasNodes, versionsInUse } from '../../clients/access.ts'
 import { confirmHandOut, folderNames } from '../../clients/update-folders.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
-import { hasProvidedCertificates } from '../../pki/ca.ts'
+import { hasProvidedCertificates, isExternalCa } from '../../pki/ca.ts'
 import { daysLeft, inspectCertificate } from '../../pki/certificate.ts'
-import { limitingIssuer, RENEW_ISSUER } from '../../pki/chain.ts'
+import { endingIssuer, RENEW_ISSUER } from '../../pki/chain.ts'
 import { isDueForRenewal } from '../../pki/validity.ts'
 import { type Findings, fail, warn } from '../finding.ts'
-import { expiryText, SOON, URGENT } from './certificates.ts'
+import { expiryText, howToRenew, SOON, URGENT } from './certificates.ts'
 
 const RENEW = runbookCommand('13-client-access')
 const certificateAt = (path: string) => attempt(() => inspectCertificate(textOf(path) ?? ''))
@@ -22,7 +22,7 @@ const nearExpiry = (folder: ClientFolder, version: string, now: Date) => {
   const pem = read(folder.certificate)
   const certificate = inspectCertificate(pem)
   if (!certificate) return
-  const issuer = limitingIssuer(pem, read(folder.ca), now)
+  const issuer = endingIssuer(pem, read(folder.ca), now)
   const days = daysLeft(issuer ?? certificate, now)
   if (days < SOON && (issuer || isDueForRenewal(certificate, now)))
     return { version, days, issuer: issuer?.name }
@@ -49,7 +49,13 @@ export function* expiringClients(cluster: ClusterSpec, now: Date): Findings {
     const level = first.days < URGENT ? fail : warn
     const expires = expiryText(first.days, first.issuer)
     const current = expiring.find(({ version }) => version === folder.path)
-    if (current)
+    if (current?.issuer && !isExternalCa(cluster, 'client'))
+      yield level(
+        'client-certificate',
+        `The certificate of the client ${folder.user} ${expires}`,
+        howToRenew({ cluster }, 'client CA'),
+      )
+    else if (current)
       yield level('client-certificate', `The certificate of the client ${folder.user} ${expires}`, [
         current.issuer
           ? `${RENEW_ISSUER}.`

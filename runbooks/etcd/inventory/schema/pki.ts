@@ -31,9 +31,9 @@ export const pki = section({
   },
   leafDays: {
     about:
-      'Lifetime of server, peer and client certificates. They are renewed when a third is left. A change has no effect on a running cluster until then, or until 12-rotate-certificates.',
+      'Lifetime of server, peer and client certificates. Set it only with the nightly renewal: a run renews them when a third is left. A new value has no effect on a running cluster until then, or until 12-rotate-certificates. Default: as long as the CA, or 365 with your own CA.',
     type: days(3650),
-    default: 365,
+    example: 365,
   },
   from: {
     about:

@@ -76,6 +76,7 @@ test('keys that cannot be listed delay a new namespace, but no renewal', async t
   await apply('pg: { patroni: /service/ }')
   const before = fileOf('pg', 'pg.crt')
   scan.timesOut = true
+  demo.pki.leafDays = 365
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + demo.pki.leafDays * 0.8 * DAY })
   await w.run(updateClientCredentials)
   assert.notEqual(fileOf('pg', 'pg.crt'), before)
@@ -90,6 +91,7 @@ test('another runbook renews the other folders, and then refuses the folder with
   await apply('pg: { patroni: /service/ }', 'billing: /billing/')
   const before = fileOf('billing', 'billing.crt')
   demo.access = accessOf('pg: { patroni: /db/ }', 'billing: /billing/')
+  demo.pki.leafDays = 365
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + demo.pki.leafDays * 0.8 * DAY })
   await assert.rejects(w.run(updateClientCredentials), { exit: 5, message: /^pg has \/db\// })
   assert.notEqual(fileOf('billing', 'billing.crt'), before)

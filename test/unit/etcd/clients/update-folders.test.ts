@@ -64,6 +64,7 @@ test('the refusal of --finish names the restart of a Patroni with new paths', as
 
 test('expiring certificates are renewed, also by an included runbook, but not in a dry run', async t => {
   const { w, demo } = await withFolders()
+  demo.pki.leafDays = 365
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + demo.pki.leafDays * 0.8 * DAY })
   await w.run(pki, ['--dry-run'])
   assert.equal(warnings(w), '')

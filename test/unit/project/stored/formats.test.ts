@@ -19,6 +19,7 @@ import { lastRestore, readMarker } from '../../../../runbooks/etcd/cluster/marke
 import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
 import { compareVersions } from '../../../../runbooks/etcd/inventory/releases.ts'
+import { daysLeft, inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { formatRecord, parseRecord, revokedLocally } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { revokedOnMembers } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { retiredCas } from '../../../../runbooks/etcd/pki/serial-record.ts'
@@ -35,6 +36,12 @@ const filesIn = (directory: string, pattern = /./) =>
       .filter(path => pattern.test(path) && statSync(join(directory, path)).isFile())
       .map(path => [path, readFileSync(join(directory, path), 'utf8')]),
   )
+
+const start = async (w: ReturnType<typeof storedBy>) => {
+  await w.run(run => run.ensure('Start etcd', run.members, () => [runningEtcd]))
+  for (const { machine } of w.cluster.members)
+    w.machines.get(machine)!.files.get(paths.startedLink)!.modified = Date.now() / 1000
+}
 
 test('there are recordings of at least two releases', () => assert.ok(RELEASES.length >= 2))
 
@@ -57,7 +64,7 @@ for (const version of RELEASES) {
 
   test(`05-pki keeps each certificate, password and record of ${version}`, needs('xz', 'restic'), async t => {
     const w = storedBy(version, t)
-    const { directory } = w.cluster.pki
+    const { directory } = Object.assign(w.cluster.pki, { leafDays: 365 })
     const stored = () => [
       filesIn(directory, /^(?!.*\.before-).*(\.(crt|key)|serials|password)$/),
       [...w.machines.values()].map(({ files }) =>
@@ -65,13 +72,32 @@ for (const version of RELEASES) {
       ),
     ]
     const before = stored()
-    await w.run(run => run.ensure('Start etcd', run.members, () => [runningEtcd]))
-    for (const { machine } of w.cluster.members)
-      w.machines.get(machine)!.files.get(paths.startedLink)!.modified = Date.now() / 1000
+    await start(w)
     await w.run(certificates)
     assert.deepEqual(stored(), before)
     assert.deepEqual(w.asked, [])
   })
+
+  test(
+    `without pki.leafDays, 05-pki extends the certificates of ${version}`,
+    needs('xz', 'restic'),
+    async t => {
+      const w = storedBy(version, t)
+      const kept = () => [
+        filesIn(w.cluster.pki.directory, /^(?!.*\.before-).*(-ca\.(crt|key)|password)$/),
+        [...w.machines.values()].map(({ files }) => files.get(paths.revokedFile)?.text),
+      ]
+      const before = kept()
+      await start(w)
+      await w.run(certificates)
+      assert.deepEqual([kept(), w.asked], [before, []])
+      const pems = [
+        w.machines.get(w.cluster.members[0]!.machine)!.files.get(paths.pair('peer').certificate)!.text!,
+        ...clientFolders(w.cluster).map(({ certificate }) => readFileSync(certificate, 'utf8')),
+      ]
+      for (const pem of pems) assert.ok(daysLeft(inspectCertificate(pem)!, new Date()) > 3600)
+    },
+  )
 
   test(
     `the marker files of ${version} open whole, and its killed restore stops all.ts`,

@@ -6,6 +6,7 @@ import { isActive, rejectNewFiles, UNITS, writeFile } from '../../simulation/nod
 import { PATRONI_FILE, VIP_FILE } from '../../simulation/patroni.ts'
 import { ACCESS, ADDRESSES, assertUnharmed, IN_PAUSE, type NodeName, type Site, siteAt } from './fixture.ts'
 
+const ONE_YEAR = { 'pki.leafDays': 365 }
 const CERTIFICATE = '/etc/billing/etcd/billing.crt'
 const hasCertificate = (s: Site, name: NodeName) =>
   s.textOn(name, CERTIFICATE) === s.inFolder('billing', 'billing.crt')
@@ -48,7 +49,7 @@ describe('A delivery', () => {
     const s = await siteAt()
     const old = s.textOn('app1', CERTIFICATE)
     s.skipDays(300)
-    await s.run('05-pki')
+    await s.run('05-pki', ONE_YEAR)
     assert.deepEqual(s.actions(), [
       ...['app1 restart billing', 'app2 restart billing'],
       ...['pg2 restart vip-manager', 'pg1 restart vip-manager'],
@@ -310,7 +311,7 @@ describe('A node that is down', () => {
 test('A client without nodes gets no login, and its folder is handed out by hand', async () => {
   const s = await siteAt()
   s.skipDays(300)
-  await s.run('05-pki', { 'access.billing': '/billing/' })
+  await s.run('05-pki', { ...ONE_YEAR, 'access.billing': '/billing/' })
   assert.deepEqual(
     [...new Set(s.w.logins)].filter(address => /\.4\d$/.test(address)),
     [ADDRESSES.pg1, ADDRESSES.pg2],
@@ -323,7 +324,7 @@ test('A client without nodes gets no login, and its folder is handed out by hand
 test('A run with --limit changes no node', async () => {
   const s = await siteAt()
   s.skipDays(300)
-  await s.run('05-pki --limit etcd1')
+  await s.run('05-pki --limit etcd1', ONE_YEAR)
   assert.deepEqual(
     s.w.log.filter(line => !line.startsWith('etcd')),
     [],

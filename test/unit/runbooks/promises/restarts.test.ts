@@ -73,9 +73,9 @@ describe('One member at a time', () => {
   })
 
   test('no member restarts with an expired certificate, or a certificate from the wrong CA', async t => {
-    const w = await secured()
+    const w = await secured(['pki: { leafDays: 365 }'])
     const refused = { exit: 5, message: /^Not restarting etcd2: its (server|peer) certificate/ }
-    t.mock.timers.enable({ apis: ['Date'], now: Date.now() + (w.demo.pki.leafDays + 1) * DAY })
+    t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 366 * DAY })
     await assert.rejects(w.run(cluster, [], edited(w.demo)), refused)
     t.mock.timers.reset()
     const { files } = w.on('etcd2')

@@ -81,7 +81,7 @@ test('allowed-cn stays when that CA moves to pki/, and when only the client CA i
     cpSync(old.files.certificate, join(w.demo.pki.directory, `${kind}-ca.crt`))
     cpSync(old.files.key, join(w.demo.pki.directory, `${kind}-ca.key`))
   }
-  Object.assign(w.demo.pki, { clientCa: undefined, peerCa: undefined })
+  Object.assign(w.demo.pki, { clientCa: undefined, peerCa: undefined, leafDays: 365 })
   assert.equal(await w.run(all), 0)
   await w.run(rotate, ['--ca', 'client', '--finish', '--clients-updated'])
   await w.run(all)
