@@ -62,7 +62,8 @@ logs_in() { request "$1" v3/auth/authenticate -d "{\"name\":\"$2\",\"password\":
   for name in admin1 admin2; do
     as_root etcd1 cat /etc/etcd/ssl/client/tls.{crt,key} >"$KEPT/$name"
     sleep 1 # certificates record whole seconds
-    runbook 12-rotate-certificates --yes --allow-downtime
+    as_root etcd1 rm /etc/etcd/ssl/client/tls.key
+    runbook 05-pki
     connects $name
   done
   openssl x509 -in "$KEPT/admin2" >"$PKI/revoked/admin.crt"

@@ -23,8 +23,13 @@ serials() { each sh -c 'for pair in server client peer; do openssl x509 -noout -
 # old_client MEMBER: reads with the original certificate and CA
 old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OLD/tls.key" "https://$(address "$1"):2379/health"; }
 
-@test "F4: all certificates are renewed without a restart" {
+keep_admin() { on etcd1 cat /etc/etcd/ssl/client/tls.{crt,key} >"$BATS_TEST_TMPDIR/admin"; }
+old_admin() { curl -fsSk --cert "$BATS_TEST_TMPDIR/admin" "https://$(address "$1"):2379/health"; }
+
+@test "F4: all certificates are renewed without a restart, and the old certificates are revoked" {
   before=$(serials) running=$(pids)
+  keep_admin
+  old_admin etcd2
   start_writing
   runbook 12-rotate-certificates --yes
   nothing_lost
@@ -32,17 +37,20 @@ old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OL
   [ "$(pids)" = "$running" ]
   after=$(serials)
   [ "$(sort <<<"$before"$'\n'"$after" | uniq -d | wc -l)" = 0 ]
+  for host in $MEMBERS lb1; do run ! old_admin "$host"; done
+  runbook status
   unchanged all
 }
 
 @test "F5: a CA rotation under load resumes after a kill" {
   OLD=$BATS_FILE_TMPDIR/old
   mkdir "$OLD"
-  for file in tls.crt tls.key; do on etcd1 cat "/etc/etcd/ssl/client/$file" >"$OLD/$file"; done
+  keep_admin
   on etcd1 cat /etc/etcd/ssl/client-ca.crt >"$OLD/ca.crt"
   # An issued client certificate keeps the old CA in use.
   kubernetes_client kube-apiserver-etcd-client
   runbook 13-client-access
+  for type in crt key; do cp "$ROOT/test/lab/pki/$LAB/access/kube-apiserver-etcd-client/kube-apiserver-etcd-client.$type" "$OLD/tls.$type"; done
   start_writing
   begin 12-rotate-certificates --ca --yes
   eventually 60 happened "$CHANGED"
@@ -52,7 +60,10 @@ old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OL
   nothing_lost
   gap_within 1000
   [[ $output == *'--finish'*kube-apiserver-etcd-client* ]]
-  for member in $MEMBERS; do old_client "$member"; done
+  for member in $MEMBERS; do
+    old_client "$member"
+    run ! old_admin "$member"
+  done
   unchanged all
 }
 

@@ -24,7 +24,6 @@ test('without options, every certificate is reissued once and nothing restarts',
   await w.run(rotate)
   assert.equal(w.log.filter(line => line.includes('put_pair')).length, 9)
   assert.doesNotMatch(w.log.join(), /systemctl restart/)
-  assert.match(JSON.stringify(w.events), /The old certificates stay valid/)
 })
 
 test('--ca warns that it keeps the CA of an unfinished rotation', async () => {
@@ -105,6 +104,7 @@ test('the old client CA stays until the operator confirms that the clients were 
       'Each member restarts up to twice. Replace the client and peer CA?',
       'Clients that trust only the old CA keep working.',
       'Only the old peer CA is removed. Clients are not affected.',
+      'All clients reconnect once. A program that still uses an earlier certificate of etcd1, etcd2 and etcd3 is locked out. Revoke the replaced certificates?',
     ],
   )
   assert.deepEqual(

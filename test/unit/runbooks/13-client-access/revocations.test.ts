@@ -58,17 +58,20 @@ for (const hasFolders of [true, false])
     const certificates = [current(), await renew()]
     await w.run(rotate, ['--ca', 'client'])
     certificates.push(current())
+    const ofHosts = revoked()
+    const expected = [...ofHosts, ...serialsOf(...certificates)].sort()
+    assert.equal(new Set(expected).size, ofHosts.length + 3)
     if (!hasFolders) deleteReplacedFolders()
     copyToRevoked(current())
     const saved = revokedLocally(w.demo)
     assert.ok(await w.run(access, ['--dry-run']))
     assert.deepEqual(revokedLocally(w.demo), saved)
     await w.run(access)
-    assert.deepEqual([revoked(), w.asked], [serialsOf(...certificates), []])
+    assert.deepEqual([revoked(), w.asked], [expected, []])
 
     await renew()
     deleteReplacedFolders()
-    assert.deepEqual([await w.run(access), revoked()], [0, serialsOf(...certificates)])
+    assert.deepEqual([await w.run(access), revoked()], [0, expected])
   })
 
 test('a renewal job between the copy and the revocation hides no earlier certificate', async () => {
