@@ -65,7 +65,11 @@ import { remindOfReplicas, restartKnownClusters, stopReplicas } from './tasks/09
 import { listBackups } from './tasks/09-restore/preview.ts'
 import { membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
-import { createDirectories, writeMissingSettings } from './tasks/09-restore/settings.ts'
+import {
+  createDirectories,
+  updateRevocationLists,
+  writeMissingSettings,
+} from './tasks/09-restore/settings.ts'
 import {
   QUICK,
   snapshotCopy,
@@ -222,6 +226,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
 async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () => Problems) {
   const members = membersIn(run, marker.newCluster)
   await writeMissingSettings(run, members)
+  await updateRevocationLists(run, members)
   const withOldData = await notYet('exchanged', members, marker.newCluster)
   const notStarted = await notYet('started', members, marker.newCluster)
   const unfinished = await notYet('finished', members, marker.newCluster)

@@ -10,18 +10,23 @@ import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
+import { hostsOf } from '../inventory/cluster.ts'
 import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
 import { advertisedEndpoints } from './advertised.ts'
 import { inspectCertificate } from './certificate.ts'
 import { CRL_DATE, decodeCrl, encodeCrl, serialsIn } from './crl.ts'
 import { clientCertificates, LOCAL_RECORD, REVOKED, revokedLocally } from './local-record.ts'
 
+const installedSerials = async (host: Host): Promise<string[]> => {
+  const paths = [pair('client'), pair('server'), pair('peer')].map(({ certificate }) => certificate)
+  const installed = await Promise.all([...paths, `${balancerSsl.pairDirectory}/tls.crt`].map(host.text))
+  return installed.flatMap(pem => inspectCertificate(pem ?? '')?.serial ?? [])
+}
+
 /** The operator has revoked a certificate that this host still uses. */
 export const revokedButInUse = async (host: Host): Promise<Problem | undefined> => {
   if (host.unreachable) return
-  const paths = [pair('client'), pair('server'), pair('peer')].map(({ certificate }) => certificate)
-  const installed = await Promise.all([...paths, `${balancerSsl.pairDirectory}/tls.crt`].map(host.text))
-  const serials = installed.map(pem => inspectCertificate(pem ?? '')?.serial)
+  const serials = await installedSerials(host)
   const revoked = clientCertificates(host.cluster, REVOKED).find(({ serial }) => serials.includes(serial))
   if (!revoked) return
   return refused(`${host.name} still uses the certificate ${revoked.path}`, {
@@ -101,6 +106,20 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
   const asText = (serials: string[]) => serials.map(serial => `revoked serial number ${serial}\n`).join('')
   const text = asText(all)
   return change && { ...change, text, diff: unifiedDiff(asText(own.toSorted()), text) || change.diff }
+}
+
+/**
+ * For a cluster whose data is replaced: also gets the revocations that only lost members had.
+ * It leaves out the certificates that the hosts use, because the new cluster could not start without them.
+ */
+export const completeRevocationList: Resource = async host => {
+  const { cluster } = host
+  const inUse = new Set((await onAll(reachable(hostsOf(cluster)), installedSerials)).flat())
+  const known = [...revokedLocally(cluster), ...readCrlCopy(cluster)]
+  return revocationList(
+    host,
+    known.filter(serial => !inUse.has(serial)),
+  )
 }
 
 /** Written by `close_connections`. Contains `restart` if the kernel cannot close connections. */
