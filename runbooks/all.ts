@@ -24,7 +24,7 @@ import { advertisedAddresses } from './etcd/pki/advertised.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { correctSettings } from './etcd/service/correct-settings.ts'
 import { checkUnmanagedHosts } from './tasks/03-datadir/existing-files.ts'
-import { checkInventoryFits } from './tasks/04-cluster/checks.ts'
+import { checkVersionsFirst } from './tasks/04-cluster/checks.ts'
 import {
   applyAccess,
   authNotApplied,
@@ -85,7 +85,7 @@ export default runbook(
     const hadTls = !isNew && formed.every(({ tlsPhase }) => tlsPhase === 'tls')
     await stopIf(formerDirectory(run), isNew && unfitForAuth(cluster))
     await confirmNewClientPort(run)
-    await checkInventoryFits(run)
+    await checkVersionsFirst(run)
     await checkUnmanagedHosts(run)
 
     await include(preflight, { membersWillStart: true })

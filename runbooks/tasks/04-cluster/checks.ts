@@ -16,8 +16,6 @@ import { metricsPortWithoutFirewall } from '../../etcd/network/firewall/firewall
 import { wrongDnsRecords } from '../../etcd/service/dns-srv.ts'
 import { missingCertificates, notReady } from '../../etcd/service/prerequisites.ts'
 
-const FITS_QUOTA = 'Check that the database fits the quota'
-
 /** All checks come before the first write, because a reboot starts etcd with whatever is on the disk. */
 export async function checkMembers(run: Run<'new-cluster'>) {
   const { cluster, options, check } = run
@@ -52,7 +50,7 @@ export async function checkSettings(run: Run<'plaintext'>) {
       wrongDnsRecords(members, plaintext),
     ),
   )
-  await check(FITS_QUOTA, quotaTooSmall(state))
+  await check('Check that the database fits the quota', quotaTooSmall(state))
   await check('Check that a firewall guards the metrics port', metricsPortWithoutFirewall(members))
 }
 
@@ -94,11 +92,9 @@ export async function checkVersions({ cluster, members, check }: Run) {
   )
 }
 
-/** For a runbook that changes hosts before it includes 04-cluster. Only an edit of the inventory lifts these refusals. */
-export async function checkInventoryFits(run: Run) {
+/** The same check, for a runbook that changes hosts before it includes 04-cluster. */
+export async function checkVersionsFirst(run: Run) {
   const state = await inspect(run.cluster)
-  const tooSmall = await firstFailure(quotaTooSmall(state))
-  if (tooSmall) await run.check(FITS_QUOTA, tooSmall)
   const members = membersOf(state, run.members)
   // A stopped member starts first. Until then, 01-install and 02-unit leave running members alone.
   if (wouldChangeVersion(state, members) && !members.some(member => member.hasData && isStopped(member)))

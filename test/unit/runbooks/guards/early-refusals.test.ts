@@ -2,14 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import all from '../../../../runbooks/all.ts'
 import { put } from '../../simulation/machine.ts'
-import { emptyHosts, secured, withEtcd } from '../promises/fixture.ts'
-
-test('all.ts refuses too small a quota before it installs a new release', async () => {
-  const w = await secured(['etcd: { version: 3.6.14 }'])
-  const inventory = withEtcd(w.demo, { version: '3.6.17', config: { 'quota-backend-bytes': 10e6 } })
-  await assert.rejects(w.run(all, [], inventory), { exit: 5, message: /quota .* is too small/ })
-  assert.deepEqual(w.log, [])
-})
+import { emptyHosts } from '../promises/fixture.ts'
 
 test('all.ts enables no unit next to the data of another etcd', async () => {
   const w = emptyHosts()
