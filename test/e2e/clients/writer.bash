@@ -3,8 +3,8 @@
 #   teardown_file() { stop_writing; lab_down; }
 #   @test "…"       { start_writing; runbook 06-tls --yes; nothing_lost; }
 
-# start_writing [--through ADDRESS] [--watch] [--rate N] [--user NAME]: uses all members and load balancers by default. With watchers, each
-# member takes seven seconds longer to stop
+# start_writing [--through ADDRESS] [--watch] [--rate N] [--user NAME]: uses all members and load balancers, as the admin, by default.
+# With watchers, each member takes seven seconds longer to stop
 start_writing() {
   WRITER=$BATS_FILE_TMPDIR/writer
   rm -rf "$WRITER" && mkdir "$WRITER"

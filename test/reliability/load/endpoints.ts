@@ -6,13 +6,11 @@ import { load } from '../../../runbooks/etcd/inventory/load.ts'
 import { caPaths, loadCa, trustBundle } from '../../../runbooks/etcd/pki/ca.ts'
 import { issue } from '../../../runbooks/etcd/pki/issue.ts'
 import { revealKey } from '../../../runbooks/etcd/pki/keys.ts'
-import { clientSpec, gatewayClientSpec } from '../../../runbooks/etcd/pki/profiles.ts'
+import { ADMIN_USER, clientSpec, gatewayClientSpec } from '../../../runbooks/etcd/pki/profiles.ts'
 import { type Call, type CallOptions, gateway, type Identity, loggedIn, NotDone } from './gateway.ts'
+import { grpc } from './grpc.ts'
 
-/**
- * A client certificate of the cluster's own CA; undefined while there is none. No user's name is in it by default: the
- * gateway refuses callers whose certificate has one, once authentication is on.
- */
+/** A client certificate of the cluster's own CA, or undefined while there is none. By default, it has no etcd user. */
 export const identityFor = async (
   cluster: ClusterSpec,
   user = 'load test',
@@ -48,9 +46,7 @@ export type Where = {
   inventory: string
   /** Name of the cluster, where the inventory has several. */
   cluster?: string
-  /** Instead of a certificate of the cluster's own CA. */
-  identity?: Identity
-  /** A client of the inventory with `httpGateway`. The load logs in with the password in its folder. */
+  /** A client of the inventory with `httpGateway`, and the password in its folder. By default, the load uses gRPC as the admin. */
   user?: string
   /** Only through these addresses, such as a virtual one, instead of every member and load balancer. */
   only?: string[]
@@ -78,17 +74,17 @@ export const endpointsOf = async (where: Where): Promise<Endpoints> => {
     files = [where.inventory, certificate, key]
     const now = files.map(changedAt).join()
     const folder = clientFolders(cluster).find(({ user }) => user === where.user)
-    const identity = where.identity ?? (await identityFor(cluster, where.user, folder && gatewayClientSpec))
+    const identity = await identityFor(cluster, where.user ?? ADMIN_USER, folder && gatewayClientSpec)
     const { members, balancers } = placesOf(cluster)
     around.members = members
     around.places = where.only
       ? where.only.map(host => ({ name: host, host, port: cluster.haproxy.port }))
       : [...members, ...balancers]
-    const call = identity && gateway(identity)
     around.secure =
-      call && folder
-        ? loggedIn(call, folder.user, readFileSync(`${folder.path}/password`, 'utf8').trim())
-        : call
+      identity &&
+      (folder
+        ? loggedIn(gateway(identity), folder.user, readFileSync(`${folder.path}/password`, 'utf8').trim())
+        : grpc(identity))
     known = now
   }
   const look = async () => {

@@ -29,7 +29,7 @@ export type CallOptions = {
 export type Call = (endpoint: string, path: string, body: unknown, options: CallOptions) => Promise<unknown>
 
 /** The gRPC codes of requests that are rejected before they are applied (grpc.io, "Status codes"). */
-const TURNED_AWAY = new Set([3, 5, 7, 12, 16])
+export const TURNED_AWAY = new Set([3, 5, 7, 12, 16])
 
 /** @throws Error if the response is truncated */
 const parsed = (text: string): unknown => (text.trim() ? JSON.parse(text) : undefined)
@@ -89,7 +89,7 @@ export const loggedIn = (call: Call, name: string, password: string): Call => {
  * The connect timeout in ms, separate from the request timeout. On a busy machine, aborting slow handshakes only causes
  * more of them.
  */
-const CONNECT = 3000
+export const CONNECT = 3000
 
 const answer = (call: ClientRequest, tls: boolean, body: unknown, options: CallOptions): Promise<unknown> =>
   new Promise((resolve, reject) => {

@@ -32,7 +32,7 @@ const readDisk = (host: string) => `cd ${dataOf(host)}/member || exit 0
   { cat snap/db || head -c 2000000 wal/*.wal; } | grep -aoE '${PREFIX}[0-9]{5}' || :
   if ls snap/db wal/*.wal /etc/etcd/etcd.yaml /etc/etcd/ssl/peer/tls.key >/dev/null; then echo complete; fi`
 
-/** A client of each member. It uses only etcd's gateway and grep, and none of the runbooks' reads. */
+/** A client of each member. It uses only etcd's API and grep, and none of the runbooks' reads. */
 export const observerOf = async (testbed: Testbed) => {
   const endpoints = await endpointsOf({ inventory: testbed.lab.inventory })
   const call = async <T>(host: string, request: readonly [string, unknown]) => {
