@@ -74,13 +74,13 @@ export const allKills = (boundaries: Boundary[]): Kill[] =>
     TARGETS.filter(target => target !== 'host' || !boundary.isLocal).map(target => ({ boundary, target })),
   )
 
-type Share = { name: string; share: number; books: string[] }
+type Share = { name: string; share: number; books: string[]; step?: string }
 
 /**
  * `share` kills at even distances, with the targets in turn. If that misses one of `books`, the nearest spare kill moves
- * there. @throws Error if one of `books` has no boundary
+ * there. Two more kills follow, at the begin and at the end of `step`. @throws Error if `step` or one of `books` has no boundary
  */
-export const shareOf = (boundaries: Boundary[], { name, share, books }: Share): Kill[] => {
+export const shareOf = (boundaries: Boundary[], { name, share, books, step }: Share): Kill[] => {
   const places = Array.from({ length: share }, (_, n) => Math.floor(((n + 0.5) * boundaries.length) / share))
   const bookAt = (at: number) => books.find(book => book.startsWith(boundaries[at]!.runbook))
   const isSpare = (at: number) =>
@@ -92,6 +92,11 @@ export const shareOf = (boundaries: Boundary[], { name, share, books }: Share): 
     if (middle === undefined) throw new Error(`${book} changed nothing in the scenario ${name}`)
     const [nearest] = places.filter(isSpare).sort((a, b) => Math.abs(a - middle) - Math.abs(b - middle))
     places[places.indexOf(nearest!)] = middle
+  }
+  for (const phase of step ? ['begin', 'end'] : []) {
+    const at = boundaries.findIndex(one => one.title === step && one.phase === phase)
+    if (at < 0) throw new Error(`“${step}” changed nothing in the scenario ${name}`)
+    places.push(at)
   }
   return places.map((at, n) => {
     const boundary = boundaries[at]!

@@ -54,7 +54,8 @@ export const boundaryCases = (
   suite: Suite,
 ): Case[] => {
   const possible = suite.outcomeOf(keyOf(referenceCase(scenario, reference)))?.count ?? 0
-  return Array.from({ length: suite.allBoundaries ? possible : scenario.share }, (_, at) => ({
+  const share = scenario.share + (scenario.step ? 2 : 0)
+  return Array.from({ length: suite.allBoundaries ? possible : share }, (_, at) => ({
     part: 'boundaries',
     id: `${scenario.name} · ${at + 1}`,
     title: scenario.title,

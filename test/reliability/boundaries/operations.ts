@@ -39,6 +39,7 @@ export const access: Scenario = {
   share: 6,
   rollsBack: true,
   prepare: async testbed => {
+    await shell(testbed, 'etcd1', `${ETCDCTL} auth disable`)
     addToCluster(testbed, 'authentication: false', 'access: { shop: /shop/ }')
     await mustRun(testbed.lab, '13-client-access')
     addToCluster(testbed, 'access: { billing: /billing/ }')

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Stamped } from '../../../lib/output/events.ts'
 import type { Seen } from '../case.ts'
 import { difference, type Fingerprint, fingerprintOf } from '../fingerprint.ts'
@@ -29,6 +30,8 @@ export type Command = {
   verify?: () => Promise<unknown>
   /** Another inventory for the clients, or false if the command ends their access. */
   clients?: string | false
+  /** The clients start as soon as this check passes. By default, they start before the command. @throws Error */
+  acceptsClients?: () => Promise<unknown>
   /** The refusal that a rerun gets once the work is finished and clients have written since. */
   refusedWhenDone?: string
 }
@@ -41,6 +44,8 @@ export type Scenario = {
   books: string[]
   /** The number of kills at boundaries, without --all-boundaries. */
   share: number
+  /** The title of a step that also gets a kill at each of its two boundaries. */
+  step?: string
   /** Every run starts from the lab's checkpoint. Otherwise only the first run does. */
   rollsBack?: boolean
   /** Creates work for the next run. `turn` counts the runs. */
@@ -124,10 +129,23 @@ export const referenceOf = async (
  * Runs `work` under load. The rate leaves enough of two cores for the runs. There are no watchers, because etcd waits
  * seven seconds for them before it stops. The nemeses test watches.
  */
-export const withClients = <T extends object>(
+export const withClients = async <T extends object>(
   { lab, scenario: { restores } }: Reference,
-  { clients: inventory = lab.inventory }: Command,
+  { clients: inventory = lab.inventory, acceptsClients }: Command,
   seed: number,
   work: () => Promise<T>,
-): Promise<T & { seen?: Seen }> =>
-  inventory ? underLoad({ ...lab, inventory }, { rate: 40, watch: false, restores, seed }, work) : work()
+): Promise<T & { seen?: Seen }> => {
+  if (!inventory) return work()
+  const loaded = (work: () => Promise<T>) =>
+    underLoad({ ...lab, inventory }, { rate: 40, watch: false, restores, seed }, work)
+  if (!acceptsClients) return loaded(work)
+  const working = work()
+  const passes = (check: Promise<unknown>) =>
+    check.then(
+      () => true,
+      () => false,
+    )
+  const ended = passes(working).then(() => true)
+  while (!(await Promise.race([ended, passes(acceptsClients())]))) await sleep(500)
+  return loaded(() => working)
+}

@@ -2,6 +2,7 @@ import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { labPaths, ROOT } from '../../lab/paths.ts'
 import { program, type TestLab } from '../lab.ts'
+import { shell } from '../testbed.ts'
 import { type Command, must, type Scenario } from './reference-run.ts'
 
 // The scenarios of runbooks 01 to 12.
@@ -11,10 +12,17 @@ export const chain: Scenario = {
   title: '`all`: a new cluster',
   books: ['01-install', '02-unit', '03-datadir', '04-cluster', '05-pki', '07-haproxy', '08-backup'],
   share: 15,
+  step: 'Switch authentication on',
   kills: 10,
   onTheWay: true,
   rollsBack: true,
-  prepare: async () => ({ book: 'all', flags: ['--yes'] }),
+  prepare: async testbed => ({
+    book: 'all',
+    flags: ['--yes'],
+    // A key from before the switch would keep authentication off.
+    acceptsClients: () => shell(testbed, 'etcd1', 'journalctl -u etcd | grep -q "enabled authentication"'),
+    verify: () => shell(testbed, 'etcd1', '/opt/etcd/bin/etcdctls auth status | grep true'),
+  }),
 }
 
 export const config: Scenario = {

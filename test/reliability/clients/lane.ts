@@ -35,7 +35,6 @@ const SERIES: Series[] = [
     flags: ['--members', '4', '--etcd', '3.4.23'],
     setUp: async ({ lab }): Promise<undefined> => {
       await mustRun(lab, 'all')
-      await mustRun(lab, '13-client-access')
     },
     operations: OPERATIONS,
   },

@@ -128,6 +128,16 @@ test('a share includes a runbook with few changes, and fails for a runbook witho
   assert.throws(() => killsOf(events, 3, ['03-datadir']), /03-datadir changed nothing/)
 })
 
+test('the step of a scenario gets a kill at its begin and at its end, and must change something', () => {
+  const boundaries = boundariesOf(changes('04-cluster', 9)).map(one => ({ ...one, title: `Step ${one.k}` }))
+  const killsAt = (step: string) => shareOf(boundaries, { name: 'chain', share: 1, books: [], step })
+  assert.deepEqual(
+    killsAt('Step 7').map(({ boundary }) => nameOf(boundary)),
+    ['04 end 5', '04 begin 7', '04 end 7'],
+  )
+  assert.throws(() => killsAt('Step 10'), /“Step 10” changed nothing/)
+})
+
 test('a local change has no host to kill', () => {
   const events = [step('05-pki', 2, []), ended('05-pki', 2, 'changed')]
   assert.equal(allKills(boundariesOf(events)).length, 4)
