@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { parse, stringify } from 'yaml'
 import { type ClusterSpec, selectClusters } from '../../runbooks/etcd/inventory/cluster.ts'
 import { load } from '../../runbooks/etcd/inventory/load.ts'
@@ -15,11 +15,14 @@ import { ANSIBLE_PACKAGES, ensureController, installPython } from './debian.ts'
 import { timed } from './measure.ts'
 
 /** The flags for a lab of three members and a load balancer. */
-export const THREE_AND_ONE = ['--members', '3', '--lbs', '1']
+const THREE_AND_ONE = ['--members', '3', '--lbs', '1']
 
-/** Provides three empty members and a load balancer during `use`. */
-export const withHosts = <T>(use: (lab: TestLab) => Promise<T>): Promise<T> =>
-  withLab('bench', THREE_AND_ONE, use)
+/** Provides three empty members and a load balancer during `use`. Like the playbooks, the inventory has no authentication. */
+export const withHosts = <T>(use: (lab: TestLab) => Promise<T>, name = 'bench'): Promise<T> =>
+  withLab(name, THREE_AND_ONE, async lab => {
+    await appendFile(lab.inventory, '    authentication: false\n')
+    return use(lab)
+  })
 
 /** The same, after all.ts. */
 export const withCluster = <T>(use: (lab: TestLab) => Promise<T>): Promise<T> =>
@@ -33,11 +36,11 @@ export const withAnsibleHosts = <T>(
   say: (line: string) => void,
   use: (lab: TestLab) => Promise<T>,
 ): Promise<T> =>
-  withLab('bench-ansible', THREE_AND_ONE, async lab => {
+  withHosts(async lab => {
     await ensureController(ANSIBLE_PACKAGES, say)
     await installPython(lab)
     return use(lab)
-  })
+  }, 'bench-ansible')
 
 /** Takes a checkpoint, and returns a function that rolls back to it. */
 export const checkpointed = async (lab: TestLab): Promise<() => Promise<void>> => {
@@ -91,6 +94,7 @@ type ClusterText = {
   backup?: Record<string, unknown>
   pki?: Record<string, unknown>
   access?: Record<string, unknown>
+  authentication?: boolean
 }
 
 let written = 0

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { bytes } from '../../../lib/util/text.ts'
-import { program, withLab } from '../../reliability/lab.ts'
+import { program } from '../../reliability/lab.ts'
 import { identityFor } from '../../reliability/load/endpoints.ts'
 import { chain, runbook } from '../commands.ts'
-import { type BenchCluster, benchCluster, inventoryWith, THREE_AND_ONE } from '../lab.ts'
+import { type BenchCluster, benchCluster, inventoryWith, withHosts } from '../lab.ts'
 import { type Command, timed } from '../measure.ts'
 import type { Bench } from '../rounds.ts'
 import { type Database, databaseOf, SNAPSHOT_COUNT } from './database.ts'
@@ -18,7 +18,7 @@ export type BusyCluster = FetchingCluster & { database: Database; writers: Write
 
 /** Provides such a cluster during `use`. */
 export const withBusyCluster = <T>(name: string, use: (setting: BusyCluster) => Promise<T>): Promise<T> =>
-  withLab(name, THREE_AND_ONE, async lab => {
+  withHosts(async lab => {
     const fetchTo = await mkdtemp(`/dev/shm/${name}-`)
     const setting = { ...(await benchCluster(lab)), fetchTo }
     await timed(chain(await changedInventory(setting)))
@@ -30,7 +30,7 @@ export const withBusyCluster = <T>(name: string, use: (setting: BusyCluster) => 
       await writers.stop()
       await rm(fetchTo, { recursive: true, force: true })
     }
-  })
+  }, name)
 
 let inventories = 0
 

@@ -43,6 +43,7 @@ const grow = async (bench: Bench, lab: TestLab, from: number, to: number): Promi
   const inventoryOf = (others = {}) =>
     inventoryWith(lab, scratch, (cluster, clusters) => {
       cluster.access = clients(to * USUAL.clients)
+      cluster.authentication = true
       cluster.backup = { ...cluster.backup, keepHourly: 1000 }
       Object.assign(clusters, others)
     })
