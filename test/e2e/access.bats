@@ -9,7 +9,8 @@ load cluster/cluster.bash
 load clients/writer.bash
 
 setup_file() {
-  fresh access
+  lab_up e2e-access
+  without_authentication runbook all --yes
   on etcd1 cat /opt/etcd/bin/etcdctl | on lb1 sh -c 'cat >/usr/local/bin/etcdctl && chmod 755 /usr/local/bin/etcdctl'
 }
 

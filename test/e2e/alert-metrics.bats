@@ -4,6 +4,7 @@
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
+load cluster/checks.bash
 
 setup_file() {
   lab_up e2e-alert-metrics --members 1 --lbs 0
@@ -12,9 +13,9 @@ setup_file() {
 
 teardown_file() { lab_down; }
 
-request() { # PATH [CURL FLAG…]
+request() { # PATH
   on etcd1 sh -c 'cd /etc/etcd/ssl && curl -fsS --cacert client-ca.crt --cert client/tls.crt --key client/tls.key "$@"' - \
-    "https://127.0.0.1:2379$1" "${@:2}"
+    "https://127.0.0.1:2379$1"
 }
 
 # Prints the metrics in the alerts' expressions, except those of the backup service and of HAProxy.
@@ -26,7 +27,7 @@ alert_metrics() {
 
 @test "etcd exports every metric that the alerts expect from it" {
   # The metric of alarms appears with the first alarm.
-  request /v3/maintenance/alarm -d '{"action":"ACTIVATE","alarm":"CORRUPT","memberID":1}'
+  at_gateway maintenance/alarm -d '{"action":"ACTIVATE","alarm":"CORRUPT","memberID":1}'
   exported=$(request /metrics | grep -oE '^\w+' | sort -u)
   alert_metrics | grep -x etcd_server_has_leader
   run -0 comm -23 <(alert_metrics) - <<<"$exported"

@@ -11,7 +11,6 @@ setup_file() {
   lab_up e2e-attackers --members 1 --lbs 1
   sed -i '/^    members:$/i\    access: { team: /team/ }' "$INVENTORY"
   runbook all --yes
-  runbook 13-client-access --yes
   etcdctls etcd1 put /secret/key precious
   on etcd1 systemctl start etcd-backup
   on etcd1 cat /opt/etcd/bin/etcdctl | on lb1 sh -c 'cat >/usr/local/bin/etcdctl && chmod 755 /usr/local/bin/etcdctl'
@@ -28,7 +27,7 @@ CHECK=/etc/haproxy/etcd/check/tls.pem
 
 as_user() { on etcd1 runuser -u "$1" -- "${@:2}"; } # USER COMMAND…
 as_client() { on lb1 sh -c "cd /root/team && . ./etcdctl.env && etcdctl $*"; }
-as_load_balancer() {
+on_load_balancer() {
   on lb1 etcdctl --endpoints="https://$(address etcd1):2379" --cacert=/etc/haproxy/etcd/client-ca.crt --cert="$CHECK" --key="$CHECK" "$@"
 }
 
@@ -70,8 +69,8 @@ denied() {
 }
 
 @test "root on a load balancer connects to a member, but reads no key" {
-  as_load_balancer member list
-  denied as_load_balancer get /secret/key
+  on_load_balancer member list
+  denied on_load_balancer get /secret/key
 }
 
 @test "root on a load balancer has no key of a member or a CA, and the peer port rejects its certificate" {
@@ -107,10 +106,10 @@ esac
 END
   on lb1 sh -c "echo >>$CHECK"
   runbook 05-pki
-  CHECK=/root/hidden-tls.pem as_load_balancer member list
+  CHECK=/root/hidden-tls.pem on_load_balancer member list
 
   sed -i '/^    loadBalancers:$/d; /^      lb1:/d' "$INVENTORY"
   runbook 07-haproxy --confirm-cluster "$LAB"
-  CHECK=/root/hidden-tls.pem run ! as_load_balancer member list
+  CHECK=/root/hidden-tls.pem run ! on_load_balancer member list
   etcdctls etcd1 member list
 }

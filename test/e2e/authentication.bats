@@ -13,7 +13,7 @@ setup_file() {
   local folder=$BATS_FILE_TMPDIR/admin
   needs_etcd 3.5.28 # Earlier releases renew a lease without a token.
   lab_up e2e-auth --lbs 0
-  runbook all --yes
+  without_authentication runbook all --yes
   mkdir "$folder"
   for file in client-ca.crt client/tls.{crt,key}; do on etcd1 cat "/etc/etcd/ssl/$file" >"$folder/${file#*/}"; done
   cat >"$folder/patroni.yml" <<EOF

@@ -76,6 +76,7 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
     on "$member" sh -ec "$(quoted 04-cluster touch | adapted "$member"); $(quoted 04-cluster 'systemctl start')"
   done
   eventually 60 all_serve
+  on etcd1 sh -ec "PATH=/opt/etcd/bin:\$PATH; $(header 04-cluster 'By hand' | grep -E '^ +etcdctls (user|auth) ')"
   each sh -c 'rm /var/lib/etcd/*.bootstrapping'
 
   on lb1 sh -c 'command -v haproxy || { apt-get -qq update && apt-get -qq install -y haproxy; }'
@@ -85,6 +86,8 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
   copy 07-haproxy /etc/haproxy/haproxy.cfg lb1
   on lb1 sh -ec "$(quoted 07-haproxy 'haproxy -c'); $(quoted 07-haproxy 'systemctl restart')"
   eventually 30 through_lb1 put /hello world
+  load_balancer_has_no_access
+  on etcd1 sh -ec "cd /etc/etcd/ssl; $(header 04-cluster 'By hand' | grep '^ *curl ' | adapted etcd1)" | grep '"health":"true"'
   ask_lb1() { on etcd1 sh -ec "cd /etc/etcd/ssl; $(quoted 07-haproxy 'curl' | adapted lb1)"; }
   ask_lb1 | grep '"health":"true"'
   on lb1 systemctl stop haproxy
@@ -140,6 +143,6 @@ cluster_id() { etcdctls etcd1 member list -w fields | grep ClusterID; }
   before=$(on etcd1 cat /etc/etcd/ssl/server/tls.crt)
   runbook 12-rotate-certificates --yes
   [ "$(on etcd1 cat /etc/etcd/ssl/server/tls.crt)" != "$before" ]
-  curl -fsS --noproxy '*' --cacert "$MADE/client-ca.crt" --cert "$MADE/etcd1-admin.crt" --key "$MADE/etcd1-admin.key" \
-    "https://$(address lb1):2379/v3/kv/range" -d '{"key": "L2hlbGxv"}' | grep -F "$(printf world | base64)"
+  for file in client-ca.crt etcd1-admin.{crt,key}; do put "$file" etcd1 "/root/$file" root 600; done
+  [ "$(through_lb1 --cacert=/root/client-ca.crt --cert=/root/etcd1-admin.crt --key=/root/etcd1-admin.key get /hello --print-value-only)" = world ]
 }

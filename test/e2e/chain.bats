@@ -198,6 +198,10 @@ teardown_file() {
     --cacert peer-ca.crt --cert peer/tls.crt --key peer/tls.key'
 }
 
+@test "the load balancer's certificate can neither read nor delete a key" {
+  load_balancer_has_no_access
+}
+
 @test "TLS below 1.2 is refused on every port" {
   for port in 2379 2380; do
     run openssl s_client -connect "$(address etcd1):$port" -tls1_2 </dev/null

@@ -26,8 +26,7 @@ teardown() { [ -z "$WATCHER" ] || kill "$WATCHER"; }
 
 endpoint() { echo "https://$(address "$1"):2379"; }
 
-# gateway CERTIFICATE PATH JSON [CURL OPTION…]
-gateway() { curl -fsS --cacert "$PKI/client-ca.crt" --cert "$1.crt" --key "$1.key" "$(endpoint etcd1)/v3/$2" -d "$3" "${@:4}"; }
+old_certificate_reads() { ./etcdctl --endpoints="$(endpoint etcd1)" --cacert="$PKI/client-ca.crt" --cert=old.crt --key=old.key get /ping; }
 
 # restart_watcher ENDPOINTS: a gRPC client with fixed endpoints, like kube-apiserver
 restart_watcher() {
@@ -46,7 +45,7 @@ watcher_receives() { etcdctls etcd1 put /ping "$1" && grep -qx "$1" watched; }
   [[ $output == *'Hand out '*'/production again'*'Restart kube-apiserver'*'--finish --clients-updated'* ]]
   run -5 runbook 12-rotate-certificates --finish --yes
   [[ $output == *production*'--finish --clients-updated'* ]]
-  gateway old maintenance/status '{}'
+  old_certificate_reads
   unchanged 13-client-access
   run -0 runbook 12-rotate-certificates --finish --clients-updated --yes
   [[ $output == *'Hand out '*'/production again'* ]]
@@ -54,7 +53,7 @@ watcher_receives() { etcdctls etcd1 put /ping "$1" && grep -qx "$1" watched; }
   for member in $MEMBERS; do
     ./etcdctl --endpoints="$(endpoint "$member")" --cacert=old-ca.crt --cert="$APISERVER.crt" --key="$APISERVER.key" put /renewed yes
   done
-  run ! gateway old maintenance/status '{}'
+  run ! old_certificate_reads
 }
 
 @test "the last member that a client knows leaves only after the client has other endpoints" {

@@ -20,7 +20,7 @@ setup_file() {
   cp "$INVENTORY" "$LAB_KEYS/machines"
   sed -i '/^      etcd4:/d; /^    loadBalancers:/d; /^      lb[12]:/d; s/user: admin/user: root/' "$INVENTORY"
   echo '    firewall: { tool: nftables, clients: [] }' >>"$INVENTORY"
-  runbook all --yes --confirm-cluster "$LAB"
+  without_authentication runbook all --yes --confirm-cluster "$LAB"
   # The tests put commands into the scripts `start` and `check`.
   for node in "${NODES[@]}"; do
     on "$node" sh -ec 'mkdir -p /etc/shop /etc/systemd/system/shop.service.d; cd /etc/shop; touch start check

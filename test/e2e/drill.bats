@@ -53,7 +53,6 @@ step() {
 @test 'a drill that follows the page restores the data, and changes neither production nor its repositories' {
   folder production etcd1
   runbook all --yes
-  runbook 13-client-access --yes
   save_orders 1
   before=$(repositories && on etcd1 systemctl show etcd -p MainPID)
 
@@ -94,7 +93,6 @@ step() {
   new_lab
   as_m1 original etcd1
   runbook all --yes
-  runbook 13-client-access --yes
   save_orders 5
   as_m1 staging etcd2
   step 3 --confirm-cluster "$LAB"

@@ -22,7 +22,6 @@ setup_file() {
     access: { billing: /billing/ }
 END
   runbook all --yes --confirm-cluster "$LAB"
-  runbook 13-client-access --yes
   start_default_client "$FOLDER"
 }
 

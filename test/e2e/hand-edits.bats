@@ -29,7 +29,7 @@ restart_with() {
 
 add_line() { on "$1" sh -c "echo '$2' >>${3:-$CONFIG}"; } # HOST LINE [FILE]
 
-anonymous_read() { on "$1" /opt/etcd/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/etcd/ssl/client-ca.crt --command-timeout 2s get /kept; }
+anonymous_read() { on "$1" curl -fsS -m 10 --cacert /etc/etcd/ssl/client-ca.crt https://127.0.0.1:2379/version; }
 
 # all_restarts_only HOST: and leaves nothing to do
 all_restarts_only() {

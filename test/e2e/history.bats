@@ -11,9 +11,6 @@ setup_file() {
   lab_up e2e-history --lbs 0 --etcd "${ETCD_RUNBOOKS_ETCD:-3.4.23}"
   runbook all --yes
   each systemctl disable --now etcd-backup.timer
-  ctl etcd1 user add root:unused
-  ctl etcd1 user grant-role root root
-  ctl etcd1 auth enable
   ctl etcd1 put /orders/early s3cret
   on etcd2 systemctl start etcd-backup
 }

@@ -29,7 +29,6 @@ setup_file() {
         { repository: "sftp:store@$(address lb1):etcd", passwordFile: $PWD/password, identityFile: $PWD/key, knownHostsFile: $PWD/hosts }
 EOF
   runbook all --yes --confirm-cluster "$LAB"
-  runbook 13-client-access --yes
 }
 teardown_file() { lab_down; }
 

@@ -37,6 +37,7 @@ formed() {
   [ -z "$(marks)" ]
   all_serve
   [ "$(ctl etcd1 member list | wc -l)" = 3 ]
+  [[ $(ctl etcd1 auth status) == *'Status: true'* ]]
 }
 
 applied() { each grep -qx "$1" /etc/etcd/etcd.yaml; }

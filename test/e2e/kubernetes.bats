@@ -79,6 +79,8 @@ compacts() {
 }
 
 @test "C5: the certificate is stored privately next to the inventory, and a rerun changes nothing" {
+  # A later test switches it on again, under these clients.
+  etcdctls etcd1 auth disable
   alter '/^    members:$/i\
     authentication: false\
     access:\

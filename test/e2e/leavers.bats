@@ -12,9 +12,6 @@ setup_file() {
   runbook all --yes
   TOKEN=$(on etcd1 journalctl -u etcd | grep -om 1 "$LAB"'\.bootstrap-[0-9TZ]*')
   export TOKEN
-  ctl etcd1 user add root --no-password
-  ctl etcd1 user grant-role root root
-  ctl etcd1 auth enable
 }
 
 teardown_file() { lab_down; }

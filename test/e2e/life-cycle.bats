@@ -24,7 +24,7 @@ secure_lab() {
   adapt_lab
   cat >>"$INVENTORY" <<END
     firewall: { tool: nftables, clients: [$(address etcd1 | sed 's/[0-9]*$/1/')] }
-    access: { load: { all: true, httpGateway: true } }
+    access: { load: { all: true, httpGateway: true }, billing: /billing/ }
 END
 }
 
@@ -35,7 +35,6 @@ setup_file() {
   create_lab "e2e-$(basename "$BATS_TEST_FILENAME" .bats)" --etcd "$FROM" --lbs 0
   secure_lab
   runbook all --yes --confirm-cluster "$LAB"
-  runbook 13-client-access --yes
   start_writing --rate 10 --user load
 }
 
@@ -52,6 +51,16 @@ teardown() { [ ! -e "$BATS_FILE_TMPDIR/writer/pid" ] || eventually 30 acknowledg
 
 member_id() { ctl "$1" endpoint status | cut -d, -f2; }
 voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sort | xargs; }
+
+@test "one all.ts gives working folders to a client with a certificate, and to a client with a password" {
+  as_billing() { on etcd1 sh -c 'cd /root/billing && . ./etcdctl.env && /opt/etcd/bin/etcdctl "$@"' - "$@"; }
+  tar -C "$ROOT/test/lab/pki/$LAB/access" -c billing | on etcd1 tar -C /root -x --no-same-owner
+  as_billing put /billing/invoice paid
+  run ! as_billing get --prefix /load/
+  [[ $output == *'permission denied'* ]]
+  # The writer logs in at the HTTP gateway.
+  acknowledged_since 0
+}
 
 @test "10-upgrade takes every member to the next minor version" {
   [ "$FROM" != "$TO" ] || skip "needs a release in test/lab/mirror that can be upgraded to $TO"

@@ -133,8 +133,7 @@ END
 }
 
 @test "F12: a CORRUPT alarm fires an alert when a client tries to write" {
-  on etcd1 sh -c 'cd /etc/etcd/ssl && curl -fsS --cacert client-ca.crt --cert client/tls.crt --key client/tls.key "$@"' - \
-    https://127.0.0.1:2379/v3/maintenance/alarm -d '{"action":"ACTIVATE","alarm":"CORRUPT","memberID":1}'
+  at_gateway maintenance/alarm -d '{"action":"ACTIVATE","alarm":"CORRUPT","memberID":1}'
   run ! etcdctls etcd1 put /refused yes
   eventually 40 calls EtcdCorrupt
 }

@@ -17,7 +17,6 @@ setup_file() {
   on lb1 sh -c 'useradd -m -p "*" store && mkdir ~store/.ssh'
   new_repositories first
   runbook all --yes
-  runbook 13-client-access --yes
 }
 
 teardown_file() {

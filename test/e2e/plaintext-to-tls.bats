@@ -5,6 +5,7 @@
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
+load cluster/cluster.bash
 load clients/writer.bash
 
 setup_file() { lab_up e2e-plaintext-to-tls; }
@@ -70,7 +71,7 @@ setup() {
 @test 'C5: nothing is issued for Kubernetes while the cluster uses plain http' {
   kubernetes_client production
   run -5 runbook 13-client-access
-  sed -i -E '/^    (access|authentication):/d' "$INVENTORY"
+  sed -i '/^    access:/d' "$INVENTORY"
   [[ $output == *'does not verify client certificates'*'all.ts'* ]]
   [ ! -e "$ROOT/test/lab/pki/$LAB/access" ]
 }
@@ -137,6 +138,11 @@ setup() {
   runbook 08-backup
   each systemctl is-active etcd-backup.timer
   [ -n "$(each sh -c 'ls /var/backups/etcd/*/*.db 2>/dev/null || :')" ]
+}
+
+@test 'the migration has left authentication off, and the command that status prints switches it on' {
+  runbook all --yes
+  status_leads_to_authentication
 }
 
 @test 'a second run of each runbook changes and restarts nothing' {

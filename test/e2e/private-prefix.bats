@@ -13,7 +13,6 @@ with_prefix() {
   lab_up e2e-private-prefix --members 1 --lbs 0 --etcd "$1"
   echo '    access: { app: /app/ }' >>"$INVENTORY"
   runbook all --yes
-  runbook 13-client-access --yes
   etcdctls etcd1 put /a before
   etcdctls etcd1 put /app/key own
   etcdctls etcd1 put /secret after

@@ -18,15 +18,15 @@ teardown_file() { remove_example; }
 setup() { continue_example; }
 teardown() { note_failure; }
 
-@test 'H6: examples/patroni.yaml sets the cluster up, and step 4 names the nodes where Patroni does not run yet' {
+@test 'H6: examples/patroni.yaml sets the cluster up, and steps 3 and 4 name the nodes where Patroni does not run yet' {
   install_patroni
   install -m 644 examples/patroni.yaml hosts.yaml
   adapt_example
   create_repositories
-  run -0 page_step 3
-  [[ $output == *'Give the clients their certificates'* ]]
-  run -5 page_step 4
-  [[ $output == *'Patroni does not run on etcd1'*'Patroni does not run on etcd2'* ]]
+  for step in 3 4; do
+    run -5 page_step $step
+    [[ $output == *'Patroni does not run on etcd1'*'Patroni does not run on etcd2'* ]]
+  done
 }
 
 @test 'H6: Patroni starts with its folder, and the other steps end with a healthy cluster' {

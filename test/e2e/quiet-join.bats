@@ -18,8 +18,7 @@ member_id() { ctl "$1" endpoint status | cut -d, -f2; }
 writes_on() { ctl "$1" get key --consistency=s -w fields | sed -n 's/^"Version" : //p'; }
 
 @test "a member joins a quiet cluster with 6,000 earlier writes, five times" {
-  on etcd1 sh -c 'cd /etc/etcd/ssl && curl -fsS --cacert client-ca.crt --cert client/tls.crt --key client/tls.key "$@"' - \
-    --parallel 'https://127.0.0.1:2379/v3/kv/put?[1-6000]' -d "{\"key\":\"$(printf key | base64)\"}" >/dev/null
+  at_gateway 'kv/put?[1-6000]' --parallel -d "{\"key\":\"$(printf key | base64)\"}"
   for round in 1 2 3 4 5; do
     old=$(member_id etcd3)
     on etcd3 sh -c "systemctl stop etcd && mv /var/lib/etcd/etcd3.etcd /root/lost-$round"

@@ -182,14 +182,15 @@ END
   settled
 }
 
-# alone HOST DIRECTORY: starts an unmanaged etcd with plain http on other ports
+# alone HOST DIRECTORY: starts an unmanaged etcd on other ports. The snapshot has authentication, so the admin needs TLS
 alone() {
   on "$1" systemd-run --quiet --unit alone /opt/etcd/bin/etcd --name alone --data-dir "$2" \
-    --listen-client-urls http://127.0.0.1:12379 --advertise-client-urls http://127.0.0.1:12379 \
+    --listen-client-urls https://127.0.0.1:12379 --advertise-client-urls https://127.0.0.1:12379 --client-cert-auth \
+    --trusted-ca-file /etc/etcd/ssl/client-ca.crt --cert-file /etc/etcd/ssl/server/tls.crt --key-file /etc/etcd/ssl/server/tls.key \
     --listen-peer-urls http://127.0.0.1:12380
   eventually 30 ctl_alone "$1" endpoint health
 }
-ctl_alone() { on "$1" env ETCDCTL_API=3 /opt/etcd/bin/etcdctl --endpoints http://127.0.0.1:12379 "${@:2}"; }
+ctl_alone() { on "$1" /opt/etcd/bin/etcdctls --endpoints https://127.0.0.1:12379 "${@:2}"; }
 end_alone() { on "$1" systemctl stop alone; }
 
 @test "E5: etcd's own tool restores a snapshot from these runbooks" {

@@ -216,19 +216,20 @@ start_watch() {
 
 field() { sed -E "s/.*\"$1\":\"?([^,\"}]*).*/\1/" <<<"$manifest"; } # NAME: of the manifest
 
-# Restore by hand, start a separate etcd on loopback, and read all keys.
+# Restore by hand, start a separate etcd on loopback, and read all keys. The snapshot has authentication, so the admin needs TLS.
 RESTORE_AND_READ='set -e
 cd /root/scratch
-PATH=$PATH:/opt/etcd/bin peer=http://127.0.0.1:33380 client=http://127.0.0.1:33379
+PATH=$PATH:/opt/etcd/bin peer=http://127.0.0.1:33380 client=https://127.0.0.1:33379 ssl=/etc/etcd/ssl
 etcdutl snapshot restore snapshot.db --data-dir data --name scratch --initial-cluster "scratch=$peer" \
   --initial-advertise-peer-urls "$peer" >log 2>&1
 timeout 60 etcd --name scratch --data-dir data --listen-peer-urls "$peer" --listen-client-urls "$client" \
-  --advertise-client-urls "$client" >>log 2>&1 &
+  --advertise-client-urls "$client" --client-cert-auth --trusted-ca-file $ssl/client-ca.crt \
+  --cert-file $ssl/server/tls.crt --key-file $ssl/server/tls.key >>log 2>&1 &
 for try in 1 2 3 4 5 6 7 8 9 10; do
-  etcdctl --endpoints "$client" endpoint health >>log 2>&1 && break
+  etcdctls --endpoints "$client" endpoint health >>log 2>&1 && break
   sleep 1
 done
-etcdctl --endpoints "$client" get "" --from-key
+etcdctls --endpoints "$client" get "" --from-key
 kill $!'
 
 # given CERTIFICATES KEYS: sets the CAs in the inventory

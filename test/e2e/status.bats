@@ -26,10 +26,16 @@ row() { echo "${2-$(seen)}" | grep -oE "\{\"member\":\"$1\",.*" | sed 's/},{"mem
 # latest PATTERN: the last status of the background run matches.
 latest() { grep '^{"event":"status"' "$EVENTS" | tail -n 1 | grep -e "$1"; }
 
-# rest HOST PATH [BODY]: asks etcd2's client port from that host, with the admin certificate; the status code comes last.
+# rest HOST PATH: asks etcd2's client port from that host, with the admin certificate; the status code comes last.
 rest() {
   on "$1" curl -sS -m 5 -w '\n%{http_code}' --cacert /etc/etcd/ssl/client-ca.crt --cert /etc/etcd/ssl/client/tls.crt \
-    --key /etc/etcd/ssl/client/tls.key "https://etcd2:2379$2" ${3:+-d "$3"}
+    --key /etc/etcd/ssl/client/tls.key "https://etcd2:2379$2"
+}
+
+# gateway PEM PATH BODY [TOKEN]: asks the gateway of etcd2 with this certificate and key. The status code comes last.
+gateway() {
+  curl -sS -m 20 -w '\n%{http_code}' --cacert "$ROOT/test/lab/pki/$LAB/client-ca.crt" --cert "$1" \
+    "https://$(address etcd2):2379/v3/$2" -d "$3" ${4:+-H "Authorization: $4"}
 }
 
 @test "B4: each member is queried on its own port, over TLS" {
@@ -69,9 +75,6 @@ rest() {
 
 # bats test_tags=thorough
 @test "an admin certificate without the role root is urgent, and refuses a run until the advice was followed" {
-  ctl etcd1 user add root --no-password
-  ctl etcd1 user grant-role root root
-  ctl etcd1 auth enable
   on etcd2 sh -c 'cd /etc/etcd/ssl && cp server/tls.crt server/tls.key client/'
   run -1 runbook status
   [[ $output == *'✗ etcd2 runs, but its admin certificate names '*'not an etcd user with the role root'* ]]
@@ -79,7 +82,6 @@ rest() {
   [[ $output == *'etcd2 runs, but '*'05-pki.ts'* ]]
   runbook 05-pki --yes
   runbook status
-  ctl etcd1 auth disable
 }
 
 # bats test_tags=thorough
@@ -154,16 +156,29 @@ rest() {
   done
 }
 
-@test "D4: /health, /version and the v3 gateway answer with the certificates; v2 is not there" {
+@test "D4: /health and /version answer with the certificates, and v2 is not there" {
   run -0 rest etcd1 /health
   [[ $output == *'"health":"true"'*$'\n200' ]]
   run -0 rest etcd1 /version
   [[ $output == *"\"etcdserver\":\"$(awk '$1 == "version:" { print $2 }' "$INVENTORY")\""*$'\n200' ]]
-  run -0 rest etcd1 /v3/cluster/member/list '{}'
-  for host in $MEMBERS; do [[ $output == *"\"name\":\"$host\""* ]]; done
-  [[ $output == *$'\n200' ]]
   run -0 rest etcd1 /v2/members
   [[ $output == *$'\n404' ]]
+}
+
+@test "D4: the v3 gateway shows the members to a client with a password, and refuses the admin certificate" {
+  cd "$BATS_TEST_TMPDIR"
+  ca=$ROOT/test/lab/pki/$LAB/client-ca
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=web -CA "$ca.crt" -CAkey "$ca.key" \
+    -addext basicConstraints=CA:FALSE -keyout - >web.pem
+  ctl etcd2 user add web:secret
+  token=$(gateway web.pem auth/authenticate '{"name":"web","password":"secret"}' | grep -oP '"token":"\K[^"]+')
+  run -0 gateway web.pem cluster/member/list '{}' "$token"
+  ctl etcd2 user delete web
+  for host in $MEMBERS; do [[ $output == *"\"name\":\"$host\""* ]]; done
+  [[ $output == *$'\n200' ]]
+  on etcd1 cat /etc/etcd/ssl/client/tls.{crt,key} >admin.pem
+  run -0 gateway admin.pem cluster/member/list '{}'
+  [[ $output == *CommonName*$'\n400' ]]
 }
 
 @test "D4: without a certificate, or in plain http, nothing is shown" {

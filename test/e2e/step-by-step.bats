@@ -29,6 +29,7 @@ teardown_file() {
   stop_watch
   [ "$books" = ' 01 02 03 04 05 06 07 08' ]
   run ! answered_in_plain
+  load_balancer_has_no_access
   unchanged all
   runbook status
 }

@@ -32,7 +32,7 @@ setup_file() {
         knownHostsFile: secrets/known_hosts
         pki: { repository: sftp:store@$(address lb2):pki, passwordFile: secrets/restic-pki }
 END
-  as a all --yes
+  INVENTORY=hosts.yaml without_authentication as a all --yes
   push a
   git clone -q "$TEAM/origin" "$TEAM/b"
   cp -a secrets "$TEAM/b"

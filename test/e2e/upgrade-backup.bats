@@ -20,6 +20,6 @@ teardown_file() { lab_down; }
   runbook 10-upgrade --yes
   each systemctl start etcd-backup
   run -0 each sh -c 'cat /var/backups/etcd/*/*.json'
-  [[ $output == *'"keys":1,"manual":true,"authentication":false,"version":"3.4.23"'* ]]
+  [[ $output == *'"keys":1,"manual":true,"authentication":true,"version":"3.4.23"'* ]]
   unchanged 10-upgrade
 }

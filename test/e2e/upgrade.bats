@@ -122,8 +122,7 @@ upgraded() {
   newest 3.6
   lab_up "$LAB" --lbs 0 --etcd "$NEWEST"
   runbook all --yes
-  on etcd1 sh -c 'cd /etc/etcd/ssl && curl -fsZ --cacert client-ca.crt --cert client/tls.crt --key client/tls.key "$@"' - \
-    'https://127.0.0.1:2379/v3/kv/put?[1-5500]' -d '{"key":"YQ=="}' >/dev/null
+  at_gateway 'kv/put?[1-5500]' --parallel -d '{"key":"YQ=="}'
   # etcd can hang only if its first request is lost, and that is a race.
   for _ in {1..12}; do
     on etcd2 sh -c 'systemctl stop etcd && rm -r /var/lib/etcd/etcd2.etcd'

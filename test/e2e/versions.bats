@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Runs all.ts with older etcd versions. `npm run matrix` tests more. The second test uses the cluster of the first.
+# Runs all.ts with older etcd versions. `npm run matrix` tests more. The tests of etcd 3.4 build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -40,7 +40,13 @@ by_hand() {
   [ "$(version_of etcd1)" = 'etcd Version: 3.4.23' ]
   run ! on etcd1 test -e /opt/etcd/bin/etcdutl
   [ "$(etcdctls etcd1 --endpoints=https://lb1:2379 put /old yes)" = OK ]
+  load_balancer_has_no_access
   runbook 08-backup --now
+}
+
+@test "on etcd 3.4 without authentication, the command that status prints switches it on" {
+  etcdctls etcd1 auth disable
+  status_leads_to_authentication
 }
 
 @test "while members run 3.4 and 3.5, the inventory may name either, until the last one has left 3.4" {

@@ -19,6 +19,7 @@ teardown_file() { lab_down; }
   runbook all --yes
   all_serve
   [ "$(running)" = "etcd Version: $ETCD_RUNBOOKS_ETCD" ]
+  load_balancer_has_no_access
   runbook status
   unchanged all
 }

@@ -40,9 +40,22 @@ alter() {
   sed "${1-}" "$original" >"$INVENTORY"
 }
 
-# kubernetes_client NAME: adds this client to the current inventory, and leaves authentication off.
-kubernetes_client() {
-  sed -i "/^    members:\$/i\\    access: { $1: { kubernetes: true } }\n    authentication: false" "$INVENTORY"
+# kubernetes_client NAME: adds this client to the current inventory.
+kubernetes_client() { sed -i "/^    members:\$/i\\    access: { $1: { kubernetes: true } }" "$INVENTORY"; }
+
+# without_authentication COMMAND…: the inventory has `authentication: false` only while this command creates the cluster.
+without_authentication() {
+  echo '    authentication: false' >>"$INVENTORY"
+  "$@"
+  sed -i '/^    authentication: false$/d' "$INVENTORY"
+}
+
+# at_gateway PATH [CURL OPTION…]: for requests that etcdctl cannot send. With authentication on, the gateway refuses the admin.
+at_gateway() {
+  ctl etcd1 auth disable
+  on etcd1 sh -c 'cd /etc/etcd/ssl && curl -fsS --cacert client-ca.crt --cert client/tls.crt --key client/tls.key "$@"' - \
+    "https://127.0.0.1:2379/v3/$1" "${@:2}" >/dev/null
+  ctl etcd1 auth enable
 }
 
 # setting LINE: the lab's inventory with one more line under `etcd:`.

@@ -15,6 +15,37 @@ certificate() { # HOST FILE WORDS…: what openssl says about a certificate of a
   on "$1" cat "$2" | openssl x509 -noout "${@:3}"
 }
 
+# as_load_balancer WORDS…: runs etcdctl with the certificate of lb1's health checks
+as_load_balancer() {
+  # shellcheck disable=SC2016 # expands over there
+  on lb1 sudo cat /etc/haproxy/etcd/check/tls.pem | on etcd1 sudo sh -c 'pem=$(mktemp) && trap "rm $pem" EXIT && cat >"$pem" &&
+    /opt/etcd/bin/etcdctls --cert="$pem" --key="$pem" "$@"' - "$@"
+}
+
+# Root on the load balancer can neither read nor delete a key.
+load_balancer_has_no_access() {
+  local admin=(on etcd1 sudo /opt/etcd/bin/etcdctls) request
+  "${admin[@]}" put /private precious
+  for request in get del; do
+    run ! as_load_balancer $request /private
+    # shellcheck disable=SC2154 # set by run
+    [[ $output == *'permission denied'* && $output != *precious* ]]
+  done
+  [ "$("${admin[@]}" get /private --print-value-only)" = precious ]
+}
+
+# For a cluster without authentication and without `access`.
+status_leads_to_authentication() {
+  etcdctls etcd1 put /private precious
+  [ "$(as_load_balancer get /private --print-value-only)" = precious ]
+  run -0 runbook status
+  [[ $output == *'! Authentication is off'* && $output != *Healthy* ]]
+  bash -ec "$(printed '.*zx .*13-client-access') --yes" </dev/null
+  load_balancer_has_no_access
+  run -0 runbook status
+  [[ $output != *'Authentication is off'* ]]
+}
+
 # The state of every host that a rerun must not change.
 footprint() {
   for host in $HOSTS; do

@@ -1,4 +1,4 @@
-# Creates external certificates with cfssl and mkcert. Load after lab.bash.
+# Creates external certificates with cfssl and mkcert. Load after checks.bash.
 
 # names HOST…: prints the names that a server certificate must cover, including the load balancer
 names() {
@@ -30,7 +30,7 @@ END
   for host in etcd1 etcd2 etcd3; do by_cfssl "$host" 'etcd members' member "$(names "$host")"; done
   by_cfssl admin root client
   by_cfssl haproxy-check haproxy-check client
-  by_cfssl kube-apiserver-etcd-client kube-apiserver client
+  by_cfssl kube-apiserver-etcd-client kube-apiserver-etcd-client client
 }
 
 # mkcert_directory: one certificate for all members, with a wildcard, and those of the clients
@@ -40,7 +40,7 @@ mkcert_directory() {
   local names
   IFS=, read -ra names <<<"$(names etcd1 etcd2 etcd3)"
   mkcert -client members.example.test '*.example.test' "${names[@]}"
-  mkcert -client -cert-file admin.pem -key-file admin-key.pem admin
+  sh -ec "$(page_commands docs/own-certificates.md 'The directory' | grep -F admin.csr)"
   mkcert -client -cert-file haproxy-check.pem -key-file haproxy-check-key.pem haproxy-check
   cp caroot/rootCA.pem .
 }
