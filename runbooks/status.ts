@@ -70,7 +70,7 @@ async function watch({ cluster, hosts, emit, reconnect, ctrlC }: Run): Promise<S
 export const hasChanged = (before: Status, after: Status): boolean => {
   const essentials = ({ summary, members, findings }: Status) =>
     JSON.stringify([
-      summary,
+      summary.replace(/, from [^.]*$/, ''),
       members.map(({ id, role, version, backends }) => [id, role, version, backends]),
       findings.map(({ host, kind }) => [host, kind]),
     ])

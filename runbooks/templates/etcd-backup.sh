@@ -364,3 +364,5 @@ SNAPSHOT=$DIRECTORY/$name.db MANIFEST=$DIRECTORY/$name.json COPY=$COPY \
   [ $? != 124 ] || timed_out 6 "the snapshot is good and stays in $DIRECTORY, but backup.copy"
   die 6 "the snapshot is good and stays in $DIRECTORY, but backup.copy failed"
 }
+# status reads this record of the last copy.
+{ cp "$name.json" ".copied.$$" && mv ".copied.$$" .copied; } || rm -f ".copied.$$"

@@ -10,7 +10,7 @@ import {
   wantsColor,
 } from '../../../lib/output/screen.ts'
 import { tableLines } from '../../../lib/output/table.ts'
-import { ago, count, duration, plain, wrap, wrapAfter } from '../../../lib/util/text.ts'
+import { ago, count, duration, listedFew, plain, wrap, wrapAfter } from '../../../lib/util/text.ts'
 import { earliestEnd, newestBackup, type Status, untilEnd } from '../health/status/table.ts'
 
 // The terminal output of a run on several clusters.
@@ -32,6 +32,19 @@ const cellsOf = (row: ClusterRow): string[] => {
   return [row.cluster, row.versions.join(', '), row.health, ends, saved, news].map(cell => cell || '–')
 }
 
+/** Which clusters have a backup off their members. Empty if the run has read no status. */
+const offMembersOf = (rows: ClusterRow[]): string => {
+  const having = (state: string) => rows.flatMap(row => (row.offMembers?.state === state ? row.cluster : []))
+  const [none, unknown] = [having('no'), having('unknown')]
+  return [
+    none.length > 0 && ` No backup is off the members of ${listedFew(none, 3)}.`,
+    unknown.length > 0 && ` No backup is known to be off the members of ${listedFew(unknown, 3)}.`,
+    rows.length > 0 && having('yes').length === rows.length && ' Each has a backup off its members.',
+  ]
+    .filter(Boolean)
+    .join('')
+}
+
 /** The table of all clusters, and the number of clusters that need attention. */
 export const clusterLines = (layout: Layout, { clusters, exit, ms }: Of<'clusters'>): string[] => {
   const { paint, width } = layout
@@ -41,7 +54,7 @@ export const clusterLines = (layout: Layout, { clusters, exit, ms }: Of<'cluster
     differing && `${differing} would change`,
     urgent ? `${urgent} need${urgent === 1 ? 's' : ''} you` : 'none needs you',
   ].filter(Boolean)
-  const last = `${count(clusters.length, 'cluster')} in ${duration(ms)}: ${summary.join(', ')}.${exit ? ` (exit ${exit})` : ''}`
+  const last = `${count(clusters.length, 'cluster')} in ${duration(ms)}: ${summary.join(', ')}.${offMembersOf(clusters)}${exit ? ` (exit ${exit})` : ''}`
   const columns = ['cluster', 'version', 'health', 'certificate', 'backup', 'news']
   const rows = bySeverity(clusters).map(cellsOf)
   const table = tableLines(layout, { columns, rows, optional: ['news'] })
@@ -111,7 +124,7 @@ export const sharedTerminal = (stream: Output, total: number, quiet = false) => 
         if (isNews && held) print(held)
       },
       row: (exit: ExitCode): ClusterRow => {
-        const { health, members = [], loadBalancers = [], findings = [] } = self.status ?? {}
+        const { health, members = [], loadBalancers = [], findings = [], offMembers } = self.status ?? {}
         const urgent = findings.filter(({ level }) => level === 'fail').map(({ message }) => message)
         return {
           cluster,
@@ -120,6 +133,7 @@ export const sharedTerminal = (stream: Output, total: number, quiet = false) => 
           versions: [...new Set(members.flatMap(({ version }) => version ?? []))].sort(),
           certificateDays: earliestEnd([...members, ...loadBalancers]),
           backupAgeSeconds: newestBackup(members),
+          ...(offMembers && { offMembers }),
           news: [errors, [...changes], urgent, [...warnings]].find(({ length }) => length) ?? [],
         }
       },

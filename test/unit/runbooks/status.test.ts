@@ -72,7 +72,7 @@ Status
   ! There is no good backup yet
       zx runbooks/08-backup.ts --now
 
-1 warning, nothing urgent: 3 of 3 members serve. The cluster tolerates 1 failure.
+1 warning, nothing urgent: 3 of 3 members serve. The cluster tolerates 1 failure. No backup is off the members.
 `,
   )
 })

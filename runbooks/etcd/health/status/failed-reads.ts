@@ -93,6 +93,9 @@ export const readDespiteFailures = async (original: Cluster, now: Date) => {
       ? { ...member, role: 'unknown' }
       : member,
   )
+  const copyRecords = [paths.copyState, paths.backupDirectory(cluster)]
+  if (reading.offMembers.state === 'no' && hasFailed(failures, undefined, copyRecords))
+    reading.offMembers = { state: 'unknown' }
   return { ...(incomplete.size ? withoutRecovery(reading, [...incomplete]) : reading), failures }
 }
 export type Reading = Awaited<ReturnType<typeof readDespiteFailures>>

@@ -2,6 +2,7 @@ import { count, listed, names } from '../../../../lib/util/text.ts'
 import { failureTolerance } from '../../cluster/quorum.ts'
 import { quorum } from '../../cluster/state.ts'
 import { isServing } from '../members.ts'
+import { describeOffMembers } from './off-members.ts'
 import type { ClusterReading } from './read.ts'
 
 /** How many members serve, and how many may fail (etcd FAQ, "What is failure tolerance?"). */
@@ -52,5 +53,5 @@ export const summarize = (cluster: ClusterReading): string => {
     sentences.push(`The virtual IP ${holder.virtualIp} is on ${holder.name}`)
   if (cluster.hasAuth === false && !cluster.missingAuth)
     sentences.push('Authentication is off: every client has full access')
-  return sentences.join('. ')
+  return [...sentences, describeOffMembers(cluster.offMembers)].join('. ')
 }

@@ -128,7 +128,7 @@ export const host = (
     seed: (stamp: string, name = 'demo-etcd1') => {
       for (const suffix of ['db', 'json']) writeFileSync(join(directory, `${name}-${stamp}.${suffix}`), '{}')
     },
-    files: () => readdirSync(directory).filter(name => name !== '.lock'),
+    files: () => readdirSync(directory).filter(name => !['.lock', '.copied'].includes(name)),
     has: (name: string) => existsSync(join(directory, name)),
     run: (words: string[] = [], shell = ['dash'], env: Record<string, string> = {}) =>
       spawnSync(shell[0]!, [...shell.slice(1), script, ...words], {

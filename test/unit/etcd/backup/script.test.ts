@@ -186,12 +186,17 @@ test('the copy command gets both files but not the lock, and its failure keeps t
   assert.equal(result.stderr, "it's copied\n")
   assert.ok(manifestIn(good.directory, good.files()))
   assert.equal(spawnSync('flock', ['-n', join(good.directory, '.lock'), 'true']).status, 0)
+  assert.deepEqual(
+    JSON.parse(readFileSync(join(good.directory, '.copied'), 'utf8')),
+    manifestIn(good.directory, good.files()),
+  )
   const bad = host({ copy: 'echo no route to host >&2; exit 9' })
   const failed = bad.run()
   assert.equal(failed.status, 6)
   assert.match(failed.stderr, /no route to host\n.*is good and stays in .*, but backup\.copy failed/)
   assert.equal(bad.files().length, 2)
   assert.ok(manifestIn(bad.directory, bad.files()))
+  assert.ok(!existsSync(join(bad.directory, '.copied')))
 })
 
 test('the backup uses TLS only if the member does, even if certificates exist', () => {

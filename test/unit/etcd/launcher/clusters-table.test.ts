@@ -42,6 +42,22 @@ test('the last line reports success, and a shard may be empty', () => {
   assert.deepEqual(lines([]), ['', '0 clusters in 12 s: none needs you.'])
 })
 
+test('the last line names the clusters without a backup off their members', () => {
+  const last = (...states: ('yes' | 'no' | 'unknown')[]) =>
+    lines(
+      states.map((state, at) => row(`c${at}`, { offMembers: { state } })),
+      0,
+      200,
+    )
+      .at(-1)!
+      .replace(/.* you. /, '')
+  assert.equal(last('yes', 'yes'), 'Each has a backup off its members.')
+  assert.equal(
+    last('no', 'yes', 'unknown'),
+    'No backup is off the members of c0. No backup is known to be off the members of c2.',
+  )
+})
+
 test('a cluster whose status could not be read needs attention', () => {
   assert.equal(lines([row('a', { health: undefined })]).at(-1), '1 cluster in 12 s: 1 needs you.')
 })

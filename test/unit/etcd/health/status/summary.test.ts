@@ -64,13 +64,13 @@ const CASES: [string, Hosts, RegExp][] = [
 for (const [title, hosts, pattern] of CASES)
   test(`status summary: ${title}`, async () => {
     const { health, members, summary } = await statusWith(hosts)
-    assert.match(`${health}, ${members[2]?.role}: ${summary}`, pattern)
+    assert.match(`${health}, ${members[2]?.role}: ${summary.replace(/\. No backup is .*/, '')}`, pattern)
   })
 
 test('status summary: a single member', async () => {
   const single = { ...demo, members: demo.members.slice(0, 1) }
   const { summary } = await statusWith({ etcd1: { list: [entry(1)] } }, single)
-  assert.equal(summary, '1 of 1 members serves. If it fails, writes stop')
+  assert.equal(summary, '1 of 1 members serves. If it fails, writes stop. No backup is off the members')
 })
 
 test('a row has the documented fields, and a member that does not answer keeps its ID', async () => {
@@ -112,21 +112,26 @@ test('the table at the end of a run never fails the run', async () => {
   assert.equal(rows.map(([, , , role]) => role).join(), 'leader,down,down')
 })
 
-test('authentication that is off is urgent if the inventory lists clients, and is otherwise stated', async () => {
+test('authentication that is off is urgent if the inventory lists clients, and is otherwise a warning', async () => {
   const withClients = { ...demo, access: { team: { all: true, read: [], write: [] } } }
   for (const [spec, answer, expected] of [
     [withClients, 'off', /^degraded authentication-off .*1 failure$/],
     [withClients, '', /^healthy authentication-unknown /],
     [withClients, 'on', /^healthy {2}.*1 failure$/],
     [{ ...withClients, authentication: false }, 'off', /^healthy {2}.*Authentication is off/],
-    [demo, 'off', /^healthy {2}.*Authentication is off: every client has full access$/],
+    [demo, 'off', /^healthy authentication-off /],
+    [
+      { ...demo, authentication: false },
+      'off',
+      /^healthy {2}.*Authentication is off: every client has full access$/,
+    ],
   ] as const) {
     const { health, findings, summary } = await statusWith(
       onAllMembers({ outputs: { auth_state: answer } }),
       spec,
     )
     assert.match(
-      `${health} ${findings.flatMap(({ kind }) => (kind.startsWith('auth') ? kind : []))} ${summary}`,
+      `${health} ${findings.flatMap(({ kind }) => (kind.startsWith('auth') ? kind : []))} ${summary.replace(/\. No backup is .*/, '')}`,
       expected,
     )
   }

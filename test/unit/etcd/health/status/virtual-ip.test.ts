@@ -17,7 +17,7 @@ const STOPPED = { ...STANDBY, units: { 'keepalived.service': { ActiveState: 'ina
 test('the summary and the rows name the only holder of the virtual IP', async () => {
   const { findings, summary, loadBalancers } = await statusWith({ lb1: STANDBY, lb2: HOLDER }, spec)
   assert.equal(findings.map(({ kind }) => kind).join(), 'no-backup')
-  assert.match(summary, /10\.0\.0\.20 is on lb2$/)
+  assert.match(summary, /10\.0\.0\.20 is on lb2\. /)
   assert.equal(loadBalancers.map(row => row.holdsVirtualAddress).join(), 'false,true')
   assert.doesNotMatch((await statusWith({ lb1: HOLDER, lb2: HOLDER }, spec)).summary, /10\.0\.0\.20/)
 })
