@@ -52,7 +52,8 @@ update_peer_url() {
 @test "Debian's default member is adopted, grows to three members, and is operated" {
   found debian_default 1
   adopt
-  [[ $output == *'Compaction is off'* ]]
+  [[ $output == *'compaction will discard the old values of all keys'* ]]
+  on etcd1 grep -x 'auto-compaction-retention: 1h' /etc/etcd/etcd.yaml
   add_member
   operate
 }

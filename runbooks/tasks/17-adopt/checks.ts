@@ -26,6 +26,7 @@ import { day, inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { lostNames } from '../../etcd/pki/losses.ts'
 import { leaderLast } from '../../etcd/service/restart.ts'
 import { harmOfStop } from '../../etcd/service/stop-harm.ts'
+import { historyLostInAdoption } from './compaction.ts'
 import { newNetwork } from './network.ts'
 import { nothingToAdopt } from './outside-unit.ts'
 import { isOn } from './settings.ts'
@@ -213,7 +214,9 @@ export async function confirmAdoption(run: Run, resourcesOf: ResourcesOf) {
   await reportDiagnosis(run)
   await run.checkRealRun('Check that clients tolerate a restart', harmOfStop(run, remaining))
   await showDrift(run, remaining, resourcesOf)
-  await agree(`Each member restarts once. Adopt ${names(remaining)}, one at a time?`)
+  const [history] = remaining.flatMap(historyLostInAdoption).flatMap(({ items }) => items)
+  const compaction = history ? ` Compaction then discards ${history}.` : ''
+  await agree(`Each member restarts once.${compaction} Adopt ${names(remaining)}, one at a time?`)
 }
 
 /** The files in pki.from may no longer be the copies that --from made. */

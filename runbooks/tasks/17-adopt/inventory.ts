@@ -7,6 +7,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf, listed, names, wrap } from '../../../lib/util/text.ts'
+import { compacts } from '../../etcd/cluster/compaction.ts'
 import { groupByCluster } from '../../etcd/cluster/groups.ts'
 import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, type Member } from '../../etcd/cluster/state.ts'
@@ -22,6 +23,7 @@ import { read } from '../../etcd/inventory/load.ts'
 import { program } from '../../etcd/inventory/paths.ts'
 import { compareVersions, releaseOf } from '../../etcd/inventory/releases.ts'
 import { tlsUsage } from './checks.ts'
+import { kubernetesCompacts } from './compaction.ts'
 import { commonDataBase } from './data.ts'
 import { freeMetricsPort, inventoryAddresses, isLocal, sshAlias } from './network.ts'
 import { importSettings } from './settings.ts'
@@ -139,7 +141,12 @@ export const inventoryEntry = async (members: NamedMember[]) => {
   const token = etcd.settings['initial-cluster-token'] ?? ''
   const name = nameRule(token) || token.startsWith('etcd-cluster') ? 'etcd' : token
   const { version } = members.toSorted((a, b) => compareVersions(b.version, a.version))[0]!
-  const { config, comments } = importSettings(members, version)
+  const hasOwnCompaction = members.some(({ etcd }) => compacts(etcd.settings))
+  const { config, comments } = importSettings(
+    members,
+    version,
+    !hasOwnCompaction && (await kubernetesCompacts(host)),
+  )
   const packages = await owningPackages(members)
   const pkiFolder = tlsUsage(etcd) === 'tls' ? join('pki', name, 'adopted') : undefined
   const addresses = members.map(({ name, address, peerAddress }) => [

@@ -15,9 +15,9 @@ const REPLACED =
 /** As Go's strconv.ParseBool reads it. */
 export const isOn = (value = ''): boolean => /^(1|t|true)$/i.test(value)
 
-/** Without a retention, the mode has no effect. The inventory would refuse some modes with the default retention. */
+/** A cluster without compaction gets the default mode and retention. */
 const isReplaced = (key: string, settings: Flags) =>
-  REPLACED.test(key) || (key === 'auto-compaction-mode' && !compacts(settings))
+  REPLACED.test(key) || (key.startsWith('auto-compaction-') && !compacts(settings))
 
 const yamlValue = (key: string, flag: string): unknown => {
   const type = typeOf(key)
@@ -46,9 +46,24 @@ const asConfig = (flags: [string, string][]): Settings => {
   return config
 }
 
+/** The first member's settings. Only the leader compacts, so the compaction of any member is that of the cluster. */
+const commonSettings = (all: Flags[]): Flags => {
+  const compacting = all.find(compacts)
+  if (!compacting) return all[0]!
+  const isCompaction = ([key]: [string, string]) => key.startsWith('auto-compaction-')
+  return Object.fromEntries([
+    ...Object.entries(all[0]!).filter(entry => !isCompaction(entry)),
+    ...Object.entries(compacting).filter(isCompaction),
+  ])
+}
+
 /** `etcd.config` from the first member, and comments that name every setting that it leaves out. */
-export const importSettings = (members: { name: string; etcd: UnmanagedProcess }[], version: string) => {
-  const { settings } = members[0]!.etcd
+export const importSettings = (
+  members: { name: string; etcd: UnmanagedProcess }[],
+  version: string,
+  kubernetesCompacts: boolean,
+) => {
+  const settings = commonSettings(members.map(({ etcd }) => etcd.settings))
   const keys = [...new Set(members.flatMap(({ etcd }) => Object.keys(etcd.settings)))]
   const replaced = keys.filter(key => isReplaced(key, settings))
   const own = keys.filter(key => !replaced.includes(key))
@@ -59,8 +74,7 @@ export const importSettings = (members: { name: string; etcd: UnmanagedProcess }
   const problemOf = (flag: string) =>
     problems.find(({ key }) => key === placeOf(flag).reverse().filter(Boolean).join('.'))?.problem
   const config = asConfig(candidates.filter(([flag]) => !problemOf(flag)))
-  // Compaction stays off. A client may need the history, and kube-apiserver compacts on its own.
-  if (!compacts(settings)) config['auto-compaction-retention'] = '0'
+  if (kubernetesCompacts) config['auto-compaction-retention'] = '0'
 
   const unknown = own.filter(key => !known.includes(key))
   const comments = [
@@ -75,7 +89,9 @@ export const importSettings = (members: { name: string; etcd: UnmanagedProcess }
         .map(key => `${name} had ${key in etcd.settings ? `${key}: ${etcd.settings[key]}` : `no ${key}`}.`),
     ),
     !compacts(settings) &&
-      'Compaction was off, and stays off. To compact every hour, remove auto-compaction-retention.',
+      (kubernetesCompacts
+        ? 'Compaction stays off, because kube-apiserver compacts this cluster.'
+        : 'Compaction was off. The adoption switches it on, and keeps one hour of history. For more, set auto-compaction-retention under etcd.config.'),
   ]
   return { config, comments: comments.filter(comment => typeof comment === 'string') }
 }
