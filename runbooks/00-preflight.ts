@@ -42,6 +42,7 @@ import {
 } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { firewallSettings } from './etcd/network/firewall/firewall.ts'
+import { withoutKeptFirewalls } from './etcd/network/firewall/kept.ts'
 import { hasHaproxy } from './etcd/network/haproxy.ts'
 import { hostname, hostsEntries, leftoverHostsEntries, noHostsEntries } from './etcd/network/hostnames.ts'
 import { virtualIpInUse } from './etcd/network/virtual-ip.ts'
@@ -93,10 +94,11 @@ export async function setNamesAndFirewall(run: Run) {
   const named = hosts.filter(host => host.hostname)
   await ensure('Set the host names', named, host => hostname(host.hostname!))
 
-  if (cluster.firewall.tool !== 'off') return setUpFirewall(run, machines, cluster.firewall.tool)
+  const changing = await withoutKeptFirewalls(run, machines)
+  if (cluster.firewall.tool !== 'off') return setUpFirewall(run, changing, cluster.firewall.tool)
   const hasRules = async (host: Host) =>
     (await compare(host, noFirewall(host))).length || hasUnverifiedChange(host, firewallUnit)
-  const withRules = await hostsWhere(machines, hasRules)
+  const withRules = await hostsWhere(changing, hasRules)
   await run.rolling(
     'Remove the managed firewall rules',
     withRules,

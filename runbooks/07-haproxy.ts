@@ -19,7 +19,7 @@
 //   hard-stop-after 10s
 //   mode tcp
 //   option httpchk
-//   http-check send meth GET uri /readyz ver HTTP/1.1 hdr Host localhost
+//   http-check send meth GET uri /readyz
 //   default-server check inter 1s downinter 250ms fall 2 rise 2 on-marked-down shutdown-sessions check-ssl
 //     verify required ca-file /etc/haproxy/etcd/client-ca.crt crt /etc/haproxy/etcd/check/tls.pem …
 //   server etcd1 10.0.0.11:2379 verifyhost etcd1
@@ -37,7 +37,7 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains } from './etcd/network/drain.ts'
 import { backendsDown, reloadIfFilesChanged, runsHaproxy } from './etcd/network/haproxy.ts'
 import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
-import { confirmChangedEndpoint } from './etcd/network/old-endpoints.ts'
+import { confirmChangedEndpoint, decideOnMetrics } from './etcd/network/old-endpoints.ts'
 import { haproxyLosses } from './etcd/network/other-services.ts'
 import { standbyFirst } from './etcd/network/virtual-ip.ts'
 import { readProvidedCertificates } from './etcd/pki/provided.ts'
@@ -86,6 +86,7 @@ export async function setUpLoadBalancers(run: Run) {
 
   await checkLoadBalancers(run, hosts)
   await confirmChangedEndpoint(run) // asks if clients would lose a port or an address
+  await decideOnMetrics(run, hosts) // only if the inventory no longer has monitoring.from
 
   // 1. Install and configure HAProxy. A running HAProxy is reloaded, on one load balancer at a time.
   await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', 'haproxy.service')])

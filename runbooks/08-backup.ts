@@ -38,6 +38,8 @@ import {
   sh,
   UNITS,
 } from '../lib/index.ts'
+import { withLosses } from '../lib/steps/ensure.ts'
+import { backupProgramLosses, scheduleLosses } from './etcd/backup/losses.ts'
 import { hasBackup } from './etcd/backup/manifest.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
@@ -53,11 +55,12 @@ import { template } from './etcd/config/template.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { managedDirectory } from './etcd/inventory/managed-directory.ts'
 import * as paths from './etcd/inventory/paths.ts'
+import { hostsThatMayChange } from './etcd/inventory/protections.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { checkLocalFiles, checkPrerequisites } from './tasks/08-backup/checks.ts'
-import { backUpIfGuardsRefuse } from './tasks/08-backup/emergency.ts'
+import { checkLocalFiles, checkPrerequisites, onlyOnMembers } from './tasks/08-backup/checks.ts'
+import { backUpIfGuardsRefuse, withoutLosses } from './tasks/08-backup/emergency.ts'
 import { guards } from './tasks/08-backup/guards.ts'
-import { updateResticCopies } from './tasks/08-backup/restic.ts'
+import { copySettings, endPkiCopies, updateResticCopies } from './tasks/08-backup/restic.ts'
 
 export default runbook(
   import.meta,
@@ -66,6 +69,7 @@ export default runbook(
     summary: 'Schedule backups, or take a backup now',
     options: { now: 'take a backup now, and fetch it to backup.fetchTo' },
     targetHosts: 'members',
+    extraCommonOptions: ['confirm-cluster'],
     examples: [
       'zx runbooks/08-backup.ts        # install the backup timer',
       'zx runbooks/08-backup.ts --now  # take a backup and fetch it',
@@ -89,25 +93,32 @@ async function scheduleBackups(run: Run<'now'>) {
   await checkPrerequisites(run, members)
   if (!members.length) return
 
-  // 1. Install the program and its timer.
-  await installProgramAndTimer(run, members)
+  // 1. Install the program and its timer. Fewer backups or copies than today need the cluster's name.
+  const changing = await hostsThatMayChange(run, members, backupSettings)
+  await installProgramAndTimer(run, changing)
 
   // 2. Take the first backup with `systemctl start etcd-backup`, to prove that the program works.
   const withBackup = await hostsWhere(members, member => hasBackup(member))
   if (!withBackup.length) {
     await reportDiagnosis(run) // warns if a member is unhealthy
     await takeBackup(run, members)
+    await run.report(onlyOnMembers(run.cluster))
   }
 
   // 3. Copy the backups and pki/ to restic. A broken repository cannot prevent step 2. This step needs
   //    `backup: { elsewhere: { repository: s3:s3.example.com/etcd, passwordFile: secrets/restic } }`.
-  await updateResticCopies(run, members)
+  await updateResticCopies(run, changing)
+  await endPkiCopies(run)
   run.atEnd(backUpPki)
 }
 
 async function installProgramAndTimer({ cluster, ensure }: Run, members: Host[]) {
   await ensure('Install the backup program', members, backupProgram)
   await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, backupTimer)
+}
+
+async function backupSettings(member: Host) {
+  return [...(await backupProgram(member)), ...backupTimer(member), copySettings(member)]
 }
 
 /** The program runs `etcdctl snapshot save`, test-restores the snapshot, and removes old snapshots. */
@@ -125,7 +136,10 @@ async function backupProgram(member: Host) {
     ...(await removalOfOldMetrics(member)),
     // The program has the command of `backup: { copy: 'rclone copy "$SNAPSHOT" offsite:etcd/' }`, which can hold a
     // password. So only root may read the program, and a diff shows only the other lines.
-    file(program, cluster.backup.copy ? new Secret(text) : text, { mode: '0700', hideDiff: false }),
+    withLosses(
+      file(program, cluster.backup.copy ? new Secret(text) : text, { mode: '0700', hideDiff: false }),
+      () => backupProgramLosses(member, text),
+    ),
   ]
 }
 
@@ -138,7 +152,7 @@ function backupTimer(member: Host) {
   const timer = template('etcd-backup.timer', backupTimerValues(cluster))
   return [
     serviceFile(UNITS + paths.backupService, service, { mode: '0644' }),
-    file(UNITS + paths.backupTimer, timer, { mode: '0644' }),
+    withLosses(file(UNITS + paths.backupTimer, timer, { mode: '0644' }), () => scheduleLosses(member)),
     running('etcd-backup.timer', sh`systemctl enable --now etcd-backup.timer --no-block`),
   ]
 }
@@ -153,11 +167,16 @@ async function backUpNow(run: Run<'now'>) {
   const members = await withBackupDisk(run.members)
   await checkPrerequisites(run, members)
   if (!members.length) return
-  await installProgramAndTimer(run, members)
+  const changing = await withoutLosses(run, members, backupSettings)
+  await installProgramAndTimer(run, changing)
 
   await reportDiagnosis(run)
   const savedOn = await backUpAndFetch(run, members)
-  await updateResticCopies(run, members, savedOn)
+  await updateResticCopies(
+    run,
+    changing,
+    changing.find(({ name }) => name === savedOn.name),
+  )
   await backUpPki(run, { alsoIfLostInRestic: true })
 }
 

@@ -1,5 +1,7 @@
-import { type Problem, type Problems, warning } from '../errors/problem.ts'
-import { listedFew, names } from '../util/text.ts'
+import { EXIT } from '../errors/exit-codes.ts'
+import { type Problem, type Problems, refused, runbookCommand, warning } from '../errors/problem.ts'
+import { command } from '../util/quote.ts'
+import { listed, listedFew, names } from '../util/text.ts'
 import type { Host } from './host.ts'
 
 /** What stops working with a change. A loss without items does not count. */
@@ -10,7 +12,34 @@ export type Loss = {
   items: string[]
   /** How to avoid the loss. */
   instead: string
+  /** --yes is not enough. Only the cluster's name confirms this loss. */
+  isProtection?: true
 }
+
+/** The end of something that protects the cluster: `the firewall (firewall.tool)`. */
+export const protection = (item: string): Loss => ({
+  effect: 'this inventory would end',
+  items: [item],
+  instead: 'if that is not your own edit, get the current inventory',
+  isProtection: true,
+})
+
+/** The `kind` of `notEnding`. */
+export const UNCONFIRMED = 'unconfirmed-protection'
+
+/** The refusal of a run that has not got the cluster's name. */
+export const notEnding = (items: string[], state: string): Problem =>
+  refused(`Not ending ${listed(items)}: the inventory may be old`, {
+    kind: UNCONFIRMED,
+    because: "only the cluster's name ends a protection",
+    state,
+    next: [
+      'get the current inventory, for example with:',
+      command('git pull'),
+      "If the protection must end, run this and type the cluster's name:",
+      runbookCommand('all'),
+    ],
+  })
 
 /** The parts of the types in ensure.ts that matter here. */
 type Change = { resource: string; losses?: Loss[]; refusalWithoutAdopt?: Problem }
@@ -41,8 +70,10 @@ const lossesIn = (host: Owner, { resource, losses = [], refusalWithoutAdopt }: C
 export const trackLosses = (
   report: (problems: Problems) => Promise<void>,
   agree: (question: string) => Promise<void>,
+  agreeByName: (question: string) => Promise<void>,
 ) => {
   const named = new Set<string>()
+  const ended = new Set<string>()
 
   /** Warns of the losses that are new in this run, and returns their items. The caller's own question must follow. */
   const show = async (drift: Drift[]): Promise<string[]> => {
@@ -66,13 +97,29 @@ export const trackLosses = (
     return itemsOf(found)
   }
 
+  /** No other question covers a protection, so it does not matter whether `show` has named it. */
+  const confirmProtections = async (drift: Drift[]): Promise<string[]> => {
+    const losses = drift.flatMap(({ changes }) => changes.flatMap(({ losses = [] }) => losses))
+    const all = new Set(losses.flatMap(({ isProtection, items }) => (isProtection ? items : [])))
+    const items = [...all.difference(ended)]
+    if (items.length)
+      await agreeByName(`This run ends ${listed(items)}.`).catch(error => {
+        // The advice for a missing terminal would be the loss itself.
+        throw error.exit === EXIT.usage ? notEnding(items, 'this step changed nothing') : error
+      })
+    for (const item of items) ended.add(item)
+    return items
+  }
+
   return {
     show,
-    /** Like `show`, with a question. Returns whether there was a new loss. @throws Problem as `agree` does */
+    /** Like `show`, with a question. Returns whether there was a new loss. @throws Problem as `agree` does, or `notEnding` */
     confirm: async (drift: Drift[]): Promise<boolean> => {
-      const items = await show(drift)
+      const shown = await show(drift)
+      const protections = await confirmProtections(drift)
+      const items = shown.filter(item => !protections.includes(item))
       if (items.length) await agree(`This run takes away ${listedFew(items, 3)}. Continue?`)
-      return items.length > 0
+      return items.length + protections.length > 0
     },
     /** Whether an earlier question of this run covered the item. */
     has: (item: string): boolean => named.has(item),

@@ -282,7 +282,11 @@ export const createSteps = (
     report,
 
     /** Names what changes take away, for a runbook that asks before the step. */
-    losses: trackLosses(report, question => ask(question, text => prompts.agree(text, AVOID_LOSS))),
+    losses: trackLosses(
+      report,
+      question => ask(question, text => prompts.agree(text, AVOID_LOSS)),
+      question => ask(question, prompts.typed),
+    ),
   }
   return {
     forRunbooks,

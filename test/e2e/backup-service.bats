@@ -39,3 +39,16 @@ END
   runbook 08-backup --now --limit etcd1
   runbook status --quiet
 }
+
+@test "status names the copy of backup.copy, and an inventory without that key does not end it" {
+  rm -r "$ROOT/test/lab/backups/$LAB"
+  run -0 runbook status
+  [[ ${output//$'\n'/ } == *'A backup is off the members: by backup.copy'* ]]
+  sed -i 's/copy: "[^"]*", //' "$INVENTORY"
+  run -5 runbook all --yes
+  [[ $output == *'Not ending the copies of the backups (backup.copy)'* ]]
+  each grep -q /srv/offsite /opt/etcd/libexec/etcd-backup
+  runbook 08-backup --confirm-cluster "$LAB"
+  each grep -qx "COPY=''" /opt/etcd/libexec/etcd-backup
+  unchanged all
+}

@@ -36,12 +36,12 @@ with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,^cd .*,cd $ROOT,"; }
   fault partition etcd3
   run -3 runbook all --yes --cluster all
   fault heal etcd3
-  [[ $(row test) == *' healthy 364 days just now '* && $(row small) == *' healthy '* ]]
+  [[ $(row test) == *' healthy 3649 days just now '* && $(row small) == *' healthy '* ]]
   [[ $(row shop) == *" – down – – etcd3 ("*"can't be reached"* ]]
-  [[ ${lines[-1]} == '3 clusters in '*': 1 needs you. (exit 3)' ]]
+  [[ $output == *'3 clusters in '*': 1 needs you. '*'(exit 3)' ]]
   runbook all --yes --cluster all
   run -0 runbook status --cluster all
-  [[ $(row shop) == *' healthy 364 days '* && ${lines[-1]} == *': none needs you.' ]]
+  [[ $(row shop) == *' healthy 3649 days '* && $output == *': none needs you. No backup is off the members of '* ]]
 }
 
 @test "F14: every example job detects drift, and passes after the repair" {
@@ -64,10 +64,10 @@ with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,^cd .*,cd $ROOT,"; }
 
 @test "F14: one ring changes each night, and an unreachable ring blocks the later rings" {
   sed s/10-upgrade/all/ "$ROOT/examples/upgrade-rings.sh" | with_lab_paths >"$PLACE/rings"
-  changed() { for host in etcd1 etcd2 etcd3; do on "$host" grep -l 04:44 /etc/systemd/system/etcd-backup.timer; done | wc -l; }
+  changed() { for host in etcd1 etcd2 etcd3; do on "$host" grep -l 0/44 /etc/systemd/system/etcd-backup.timer; done | wc -l; }
   # Nothing to upgrade is nothing to do.
   runbook 10-upgrade --dry-run --cluster all
-  sed -i 's/^    ssh:$/    backup: { schedule: "04:44" }\n&/' "$INVENTORY"
+  sed -i 's/^    ssh:$/    backup: { schedule: "*:0\/44" }\n&/' "$INVENTORY"
   sh "$PLACE/rings"
   [ "$(changed)" = 1 ]
   fault partition etcd1
@@ -79,5 +79,5 @@ with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,^cd .*,cd $ROOT,"; }
   sh "$PLACE/rings"
   [ "$(changed)" = 3 ]
   run -0 sh "$PLACE/rings"
-  [[ $output == *': none needs you.' ]]
+  [[ $output == *': none needs you.'* ]]
 }

@@ -159,7 +159,7 @@ program() { (cd "$ROOT" && node test/lab/programs.ts "$@" | tail -n 1); }
   elsewhere "repository: s3:http://$STORE:9000/etcd, passwordFile: $SECRETS/restic, environmentFile: $SECRETS/s3"
   lose_backups
   ctl etcd1 put /kept in-s3
-  runbook 08-backup --now
+  runbook 08-backup --now --yes
   each test ! -e /etc/etcd/restic/ssh-key
   name=$(basename "$FETCHED"/*.db)
   lose_backups
@@ -168,9 +168,12 @@ program() { (cd "$ROOT" && node test/lab/programs.ts "$@" | tail -n 1); }
   [ "$(ctl etcd3 get /kept --print-value-only)" = in-s3 ]
 }
 
-@test 'G5: without backup.elsewhere, the service and the credentials are removed' {
+@test 'G5: without backup.elsewhere, the service and the credentials stay until the name is given' {
   elsewhere ''
-  runbook 08-backup
+  run -5 runbook all --yes
+  [[ $output == *'Not ending the copies of the backups'* ]]
+  each test -s /etc/etcd/restic/environment
+  runbook 08-backup --confirm-cluster "$LAB"
   [ -z "$(each find /etc /opt /var/lib -name 'etcd-backup-copy*' -o -path /etc/etcd/restic)" ]
   unchanged all
 }

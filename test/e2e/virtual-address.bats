@@ -145,9 +145,10 @@ one_holds() { [[ $(holders) == lb[12] ]]; }
 
 @test "C3: removing virtualAddress removes the virtual IP and stops keepalived, after confirmation" {
   alter
-  run -2 runbook 07-haproxy </dev/null
-  [[ $output == *"Clients at $VIRTUAL will get no answer"* ]]
-  runbook 07-haproxy --yes
+  run -5 runbook 07-haproxy --yes
+  [[ $output == *'Not ending the virtual IP'* ]]
+  one_holds
+  runbook 07-haproxy --yes --confirm-cluster "$LAB"
   [ -z "$(holders)" ]
   for balancer in lb1 lb2; do
     run ! on "$balancer" systemctl is-active keepalived

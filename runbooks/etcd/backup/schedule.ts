@@ -10,10 +10,8 @@ const PERIODS = new Map([
   ['weekly', 604_800],
 ])
 
-const analyzeSchedule = async (host: Host): Promise<string | undefined> => {
-  const { schedule } = host.cluster.backup
-  return PERIODS.has(schedule) ? undefined : host.output(sh`analyze_calendar ${schedule}`)
-}
+const analyzeSchedule = async (host: Host, schedule = host.cluster.backup.schedule) =>
+  PERIODS.has(schedule) ? undefined : host.output(sh`analyze_calendar ${schedule}`)
 
 /** A timer with an invalid schedule would stop the backups that run today. */
 export const invalidSchedule = async (host: Host): Promise<Problem | undefined> => {
@@ -29,12 +27,16 @@ export const invalidSchedule = async (host: Host): Promise<Problem | undefined> 
   )
 }
 
-const periodOn = async (host: Host): Promise<number | undefined> => {
-  const output = (await analyzeSchedule(host)) ?? ''
+/** Like `schedulePeriod`, on one host. */
+export const periodOn = async (
+  host: Host,
+  schedule = host.cluster.backup.schedule,
+): Promise<number | undefined> => {
+  const output = (await analyzeSchedule(host, schedule)) ?? ''
   const lines = output.matchAll(/(?:Next elapse|#\d+): \w+ (\S+) (\S+) UTC/g)
   const times = [...lines].map(([, day, time]) => Date.parse(`${day}T${time}Z`) / 1000)
   const longestGap = times.slice(1).reduce((longest, time, at) => Math.max(longest, time - times[at]!), 0)
-  return longestGap || PERIODS.get(host.cluster.backup.schedule)
+  return longestGap || PERIODS.get(schedule)
 }
 
 /**
@@ -42,4 +44,4 @@ const periodOn = async (host: Host): Promise<number | undefined> => {
  * Undefined if the schedule does not repeat, or if no member can compute it.
  */
 export const schedulePeriod = async (members: Host[]): Promise<number | undefined> =>
-  (await onAll(reachable(members), periodOn)).find(Boolean)
+  (await onAll(reachable(members), member => periodOn(member))).find(Boolean)

@@ -62,6 +62,12 @@ const bindable = (address: string) => (isIP(address) ? address : '0.0.0.0')
 const withLoopback = (address: string) =>
   ['0.0.0.0', '::', '127.0.0.1'].includes(address) ? [address] : [address, '127.0.0.1']
 
+/** The value of `listen-metrics-urls` for this address and loopback. */
+export const metricsUrls = (address: string, port: number): string =>
+  withLoopback(bindable(address))
+    .map(one => url('http', one, port))
+    .join()
+
 /** The URL that peers connect to. */
 export const peerUrl = ({ etcd }: ClusterSpec, { peerAddress }: HostSpec, phase: TlsPhase): string =>
   url(peerScheme(phase), peerAddress, etcd.peerPort)
@@ -81,7 +87,6 @@ export type SettingsInput = {
 export const settingsValues = ({ cluster, member, phase, joining }: SettingsInput) => {
   const { config, version, token, walBase, clientPort, peerPort, metricsPort } = cluster.etcd
   const clientAddresses = withLoopback(bindable(member.address))
-  const metricsAddresses = cluster.monitoring.from.length ? clientAddresses : ['127.0.0.1']
   const allowed = phase === 'plain' ? {} : allowedPeerNames(cluster)
   const peers = cluster.members.map(other => `${other.name}=${peerUrl(cluster, other, phase)}`)
   return {
@@ -97,7 +102,10 @@ export const settingsValues = ({ cluster, member, phase, joining }: SettingsInpu
       .join(),
     listenPeerUrl: url(peerScheme(phase), bindable(member.peerAddress), peerPort),
     advertisePeerUrl: peerUrl(cluster, member, phase),
-    listenMetricsUrls: metricsAddresses.map(address => url('http', address, metricsPort)).join(),
+    listenMetricsUrls: metricsUrls(
+      cluster.monitoring.from.length ? member.address : '127.0.0.1',
+      metricsPort,
+    ),
     usesTls: phase !== 'plain',
     peerCommonName: allowed['allowed-cn']?.[0] ?? '',
     peerHostname: allowed['allowed-hostname']?.[0] ?? '',

@@ -1,12 +1,15 @@
 import { firstFailure, NO_CHANGE, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { protection } from '../../../lib/steps/losses.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { pendingAddress } from '../cluster/pending-addresses.ts'
 import { pendingPort } from '../cluster/pending-ports.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { bracket } from '../inventory/formats.ts'
+import { METRICS, mayEnd } from '../inventory/protections.ts'
 import { configuredPort, configuredStatsPort, hasHaproxy } from './haproxy.ts'
+import { unlistedScrapers } from './haproxy-config.ts'
 import { configuredVirtualIp } from './virtual-ip.ts'
 
 /** The endpoints that end, because the inventory has another port or virtual IP. */
@@ -35,6 +38,15 @@ export async function confirmChangedEndpoint(run: Run) {
   const effect = `Clients at ${old} will get no answer.`
   await run.report(run.options.dryRun && warning(effect))
   await run.agree(`${effect} Move to the endpoint in the inventory?`)
+}
+
+/** Without the cluster's name, haproxy.cfg keeps its sources for the metrics. */
+export async function decideOnMetrics(run: Run, hosts: Host[]) {
+  const losing = await hostsWhere(hosts, async host => (await unlistedScrapers(host)).length)
+  await mayEnd(
+    run,
+    losing.map(host => ({ host, losses: [protection(METRICS)] })),
+  )
 }
 
 /** The --yes of an upgrade, a rotation or a change of members does not agree to another endpoint. */

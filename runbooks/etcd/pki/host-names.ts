@@ -5,6 +5,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { normalizeAddress } from '../inventory/formats.ts'
 import { pair } from '../inventory/paths.ts'
+import { decisionOn, LOAD_BALANCERS, VIRTUAL_IP } from '../inventory/protections.ts'
 import { advertisedAddresses } from './advertised.ts'
 import { hasProvidedCertificates } from './ca.ts'
 import {
@@ -30,10 +31,10 @@ const sourceAddresses = async (host: Host): Promise<string[]> => {
   return [...new Set(sources.flatMap(source => (source ? normalizeAddress(source) : [])))].sort()
 }
 
-/** Certificates are public, so a host can show any. Only a certificate for this member counts, without the names of other hosts. */
-const grantedNames = async (host: Host): Promise<string[]> => {
+/** Certificates are public, so a host can show any. Only a certificate for this member counts. */
+const certifiedNames = async (host: Host, ofServer: boolean): Promise<string[]> => {
   const { cluster } = host
-  const [use, kind, spec] = hasProvidedCertificates(cluster, 'peer')
+  const [use, kind, spec] = ofServer
     ? (['server', 'client', serverSpec(cluster, host)] as const)
     : (['peer', 'peer', peerSpec(cluster, host, [])] as const)
   const [pem = '', revoked] = await Promise.all([
@@ -45,22 +46,31 @@ const grantedNames = async (host: Host): Promise<string[]> => {
   // All peer certificates have the same common name.
   if (!facts.sans.includes(san(host.name))) return []
   if (!issuerAmong(certificatesIn(pem)[0]!, certificatesIn(wantedCas(cluster, kind)))) return []
+  return facts.sans.map(sanValue).filter(name => !name.includes('*'))
+}
+
+/** Its certified names, without the names of other hosts. */
+const grantedNames = async (host: Host): Promise<string[]> => {
+  const { cluster } = host
+  const certified = await certifiedNames(host, hasProvidedCertificates(cluster, 'peer'))
   const taken = hostsOf(cluster)
     .filter(({ machine }) => machine !== host.machine)
     .flatMap(other => [...namesOf(cluster, other), other.peerAddress].map(normalizeAddress))
-  return facts.sans.map(sanValue).filter(name => !name.includes('*') && !taken.includes(name))
+  return certified.filter(name => !taken.includes(name))
 }
 
 /** The names that a member still uses, and that its certificates may therefore keep. */
 export const keptNames = async (host: Host) => {
-  const { granted, advertised, sources } = await gather({
+  const keepsEndpoints = [VIRTUAL_IP, LOAD_BALANCERS].some(item => decisionOn(host.cluster, item) === 'kept')
+  const { granted, advertised, sources, endpoints } = await gather({
+    endpoints: keepsEndpoints ? certifiedNames(host, true) : [],
     granted: grantedNames(host),
     advertised: advertisedAddresses(host),
     sources: sourceAddresses(host),
   })
   const ofMachine = host.cluster.members.flatMap(one => (one.machine === host.machine ? one.peerAddress : []))
   const kept = (names: string[]) => names.filter(name => granted.includes(name) || ofMachine.includes(name))
-  return { server: kept(advertised), peer: kept([...sources, ...advertised]) }
+  return { server: [...kept(advertised), ...endpoints], peer: kept([...sources, ...advertised]) }
 }
 
 /** The source addresses that the installed peer certificate lacks. It needs no local `pki/`. */

@@ -1,13 +1,16 @@
 import { notice } from '../../../lib/errors/problem.ts'
 import type { Resource, ResourcesOf } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import type { Loss } from '../../../lib/steps/losses.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import type { Script } from '../../../lib/steps/script.ts'
 import { awaitsTakeover, harmfulSettings, uncheckableFile } from '../../etcd/cluster/harmful-settings.ts'
 import { lostSettingsFile } from '../../etcd/cluster/lost-settings.ts'
-import { inspect, inspectMember, type Member, serving } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers, type Member, serving } from '../../etcd/cluster/state.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
+import { changesAddresses, mayEnd } from '../../etcd/inventory/protections.ts'
 import { correctSettings } from '../../etcd/service/correct-settings.ts'
+import { lostPeerNetwork, protectionsInSettings } from '../../etcd/service/kept-settings.ts'
 import { updatePeerUrls } from '../../etcd/service/peer-urls.ts'
 import { checkMembers, checkSettings } from './checks.ts'
 import { checkBeforeRestarts } from './guards.ts'
@@ -31,7 +34,11 @@ export async function checkHosts(run: Run<'plaintext' | 'new-cluster'>) {
   await checkSettings(run)
   await installDiscoveryCertificates(run)
   await correctSettings(run, run.members)
+  await mayEnd(run, await lossesOn(run, lostPeerNetwork), changesAddresses(run))
 }
+
+const lossesOn = async ({ members }: Run, lossesOf: (member: Member) => Loss[]) =>
+  (await inspectMembers(members)).map(host => ({ host, losses: lossesOf(host) }))
 
 /** The members that ran before the starts. `repaired` had no usable settings, and must restart to verify their new settings. */
 type Before = { wasRunning: Host[]; repaired: Host[] }
@@ -98,6 +105,7 @@ export async function membersToUpdate(
     async member => wasRunning.includes(member) || isRunning(member),
   )
   const mustRestart = run.options.own.has('restart') ? wasRunning : repaired
+  await mayEnd(run, await lossesOn(run, protectionsInSettings))
   await checkBeforeRestarts(run, running, settings, mustRestart)
   return { running, mustRestart }
 }

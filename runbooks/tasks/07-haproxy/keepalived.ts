@@ -2,6 +2,7 @@ import { file, isManaged } from '../../../lib/resources/files.ts'
 import { osPackage } from '../../../lib/resources/packages.ts'
 import { running } from '../../../lib/resources/systemd.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { protection } from '../../../lib/steps/losses.ts'
 import type { Service } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -11,6 +12,7 @@ import { dependentUnits } from '../../etcd/cluster/dependent-units.ts'
 import { needrestartOverride } from '../../etcd/config/needrestart.ts'
 import { template } from '../../etcd/config/template.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
+import { mayEnd, VIRTUAL_IP } from '../../etcd/inventory/protections.ts'
 import { keepalivedValues } from '../../etcd/network/keepalived-config.ts'
 import { keepalivedLosses, otherVirtualIps } from '../../etcd/network/other-services.ts'
 import {
@@ -71,19 +73,21 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
 }
 
 /** An unmanaged keepalived stays. keepalived.conf is removed last, so a killed run resumes. */
-export async function removeKeepalived({ agree, change, losses, report }: Run, hosts: Host[]) {
+export async function removeKeepalived(run: Run, hosts: Host[]) {
+  const { agree, change, losses, report } = run
   const managed = await hostsWhere(hosts, configuredVirtualIp)
   if (!managed.length) return
-  const addresses = await onAll(managed, async host => [
-    (await configuredVirtualIp(host))!,
-    ...otherVirtualIps(await host.text(paths.keepalivedConfig)),
-  ])
-  const virtualIps = listed([...new Set(addresses.flat())].filter(address => !losses.has(address)))
+  const ending = await onAll(managed, async host => {
+    const effect = `clients at ${await configuredVirtualIp(host)} would get no answer, because this inventory would end`
+    return { host, losses: [{ ...protection(VIRTUAL_IP), effect }] }
+  })
   await report(dependentUnits(managed, [paths.keepalivedUnit]))
-  if (virtualIps)
-    await agree(
-      `Clients at ${virtualIps} will get no answer. The inventory has no virtualAddress. Remove the virtual IP?`,
-    )
+  if (!(await mayEnd(run, ending))) return
+  const addresses = await onAll(managed, async host =>
+    otherVirtualIps(await host.text(paths.keepalivedConfig)),
+  )
+  const others = listed([...new Set(addresses.flat())].filter(address => !losses.has(address)))
+  if (others) await agree(`Clients at ${others} will get no answer either. Stop keepalived?`)
   const remove = async (host: Host, path: string) =>
     (await isManaged(host, path)) ? sh`remove_file ${path}` : []
   await change(

@@ -1,5 +1,5 @@
 import { runbookCommand } from '../../../lib/errors/advice.ts'
-import { NOT_SET_UP, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import { NOT_SET_UP, notice, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { secretWouldBeLogged } from '../../../lib/ssh/sudo.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
@@ -76,6 +76,17 @@ export async function formerDirectory({ cluster }: Run) {
       problem.details.next,
       `To go back to ${cluster.backup.directory}, first rename its old backups:`,
       others.map(({ host }) => onHost(host, `mv -T ${own} ${own}.old`)),
+    ],
+  })
+}
+
+/** For the run that takes the first backup. Afterwards, status reports it. */
+export function onlyOnMembers({ backup }: ClusterSpec) {
+  if (backup.elsewhere || backup.copy) return
+  return notice('The backups stay on the members. If all members are lost, so are the backups', {
+    next: [
+      'to copy each backup to another place, see docs/restic.md. To fetch one to this machine:',
+      runbookCommand('08-backup', '--now'),
     ],
   })
 }

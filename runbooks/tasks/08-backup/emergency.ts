@@ -1,7 +1,9 @@
-import { firstFailure, warning } from '../../../lib/errors/problem.ts'
+import { firstFailure, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { isManaged, UNITS } from '../../../lib/resources/files.ts'
-import { hostsWhere } from '../../../lib/steps/host.ts'
+import { compare, type ResourcesOf } from '../../../lib/steps/ensure.ts'
+import { except, type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { listed, names } from '../../../lib/util/text.ts'
 import { backUpAndFetch } from '../../etcd/backup/save.ts'
 import { unsafeBackupDirectory, unsafeDirectories } from '../../etcd/cluster/directories.ts'
 import { renamedCluster } from '../../etcd/cluster/identity.ts'
@@ -10,6 +12,27 @@ import { reportDiagnosis } from '../../etcd/health/members.ts'
 import { backupService } from '../../etcd/inventory/paths.ts'
 import { checkGuards } from '../../etcd/launcher/exceptions.ts'
 import { wouldBreakPrograms } from '../../etcd/service/pending-endpoints.ts'
+
+/** No question may delay --now. So a member that would lose anything keeps its installed services. Returns the others. */
+export async function withoutLosses({ report }: Run, members: Host[], resourcesOf: ResourcesOf) {
+  const lost = await onAll(members, async member =>
+    (await compare(member, await resourcesOf(member))).flatMap(({ losses = [] }) =>
+      losses.flatMap(({ items }) => items),
+    ),
+  )
+  const keeping = members.filter((_, at) => lost[at]!.length)
+  await report(
+    keeping.length > 0 &&
+      warning(`The backup settings on ${names(keeping)} stay as they are`, {
+        because: `this inventory would end ${listed([...new Set(lost.flat())])}`,
+        next: [
+          'if that is not your own edit, get the current inventory. Then run:',
+          runbookCommand('08-backup'),
+        ],
+      }),
+  )
+  return except(members, keeping)
+}
 
 /**
  * --now where a guard would refuse. It uses the installed backup service, because an old inventory could break that service.

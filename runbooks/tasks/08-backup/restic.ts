@@ -2,11 +2,13 @@ import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { stopIf, warning } from '../../../lib/errors/problem.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { protection } from '../../../lib/steps/losses.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { newestBackupOf } from '../../etcd/backup/manifest.ts'
-import { filesWithoutCopy } from '../../etcd/backup/restic/pki.ts'
+import { filesWithoutCopy, forgetPkiCopies, hasLostPkiCopies } from '../../etcd/backup/restic/pki.ts'
 import { confirmNewRepository, createRepository, repositoryId } from '../../etcd/backup/restic/repository.ts'
 import {
+  copyProgram,
   copyServiceResources,
   credentialFiles,
   lastCopyOf,
@@ -16,15 +18,31 @@ import { backupTimeout, runService } from '../../etcd/backup/service.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { copyService } from '../../etcd/inventory/paths.ts'
+import { mayEnd } from '../../etcd/inventory/protections.ts'
 import { CA_KINDS, hasProvidedCertificates } from '../../etcd/pki/ca.ts'
 
 // backup.elsewhere. It installs templates/etcd-backup-copy.sh and its service.
+
+/** The resource of the copy service that can end a protection. */
+export function copySettings({ cluster }: Host) {
+  const { elsewhere } = cluster.backup
+  return elsewhere ? copyProgram(elsewhere) : noCopyService
+}
+
+/** No host takes part in the copies of pki/. So only their local record shows that the inventory ends them. */
+export async function endPkiCopies(run: Run) {
+  const { cluster, changeLocally } = run
+  if (!hasLostPkiCopies(cluster)) return
+  const losses = [protection('the copies of pki/ (backup.elsewhere.pki)')]
+  if (await mayEnd(run, [{ host: { name: 'here' }, losses }]))
+    await changeLocally('End the copies of pki/', () => forgetPkiCopies(cluster))
+}
 
 /** Only new credentials and --now contact the repository. So its outage does not block an upgrade or a new member. */
 export async function updateResticCopies(run: Run, members: Host[], savedOn?: Host) {
   const { cluster, check, change, changeLocally, ensure } = run
   const { elsewhere } = cluster.backup
-  if (!elsewhere) return removeCopyService(run)
+  if (!elsewhere) return removeCopyService(run, members)
   await run.report(
     filesWithoutCopy(cluster),
     CA_KINDS.some(kind => hasProvidedCertificates(cluster, kind)) &&
@@ -71,7 +89,7 @@ export async function updateResticCopies(run: Run, members: Host[], savedOn?: Ho
 }
 
 /** The step for an inventory that no longer has backup.elsewhere. */
-async function removeCopyService({ members, ensure }: Run) {
+async function removeCopyService({ ensure }: Run, members: Host[]) {
   const withService = await hostsWhere(members, noCopyService)
   await ensure('Remove the copy service', withService, () => [noCopyService])
 }

@@ -29,6 +29,10 @@ export const createBackups = ({ dataOf, runs, form }: Machines, hasAuthenticatio
     const manifest = snapshot(m)
     write(m, `${BACKUPS}/${manifest.file}`, manifest.sha256)
     write(m, `${BACKUPS}/${manifest.file.replace(/db$/, 'json')}`, JSON.stringify(manifest))
+    const [, textfiles] =
+      /^TEXTFILES=(\/srv\/.*)/m.exec(m.files.get('/opt/etcd/libexec/etcd-backup')?.text ?? '') ?? []
+    if (textfiles)
+      write(m, `${textfiles}/etcd.prom`, 'etcd_backup_last_success_timestamp_seconds{cluster="demo",} 1')
   }
   const manifestsOn = (m: Node) =>
     [...m.files].flatMap(([path, { text }]) => (dirname(path) === BACKUPS && /json$/.test(path) ? text! : []))

@@ -60,3 +60,22 @@ export const operator = (world: World, site: Site) => {
   return self
 }
 export type Operator = ReturnType<typeof operator>
+
+/** Sets up the site, with its clients. */
+export const setUp = async (o: Operator) => {
+  const { settings, members } = o.site
+  if (settings['pki.from']) {
+    o.certificates.ca('ca', { days: 3650 })
+    for (const name of ['haproxy-check', 'billing']) o.certificates.client(name, { days: 365 })
+    o.certificates.client('admin', { days: 365, subject: '/CN=root' })
+    o.certificates.client('pg', { days: 365, subject: '/O=pg' })
+    Object.keys(members).forEach(o.issue)
+  }
+  o.world.startClients(settingsOf(o.site))
+  if (!JSON.stringify(settings['access'] ?? '').includes('"nodes"')) return void (await o.once('all'))
+  // The simulated Patroni has keys before its first connection, like the client of an existing cluster.
+  await o.world.run({ ...settingsOf(o.site), access: undefined, authentication: false }, 'all')
+  await o.once('13-client-access')
+  // The firewall gets its rules for the nodes.
+  await o.once('all')
+}

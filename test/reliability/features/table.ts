@@ -4,7 +4,7 @@ import { Problem } from '../../../lib/errors/problem.ts'
 import { adviceText } from '../../unit/simulation/advice.ts'
 import { FEATURES, type Site, settingsOf } from './features.ts'
 import { OPERATIONS } from './operations.ts'
-import { type Operator, operator } from './operator.ts'
+import { type Operator, operator, setUp } from './operator.ts'
 import { createWorld } from './world.ts'
 
 // `npm run reliability:features -- [FEATURES] [OPERATIONS]`: each operation with each feature, on simulated hosts.
@@ -25,20 +25,6 @@ const check = async ({ world, site, once }: Operator, operation: string) => {
   const changed = await once('all', '--dry-run')
   const changes = world.w.events.flatMap(event => (event.event === 'step-end' ? event.changes : []))
   assert.equal(changed, 0, [...new Set(changes.map(({ what, how }) => `${what}: ${how}`))].join('; '))
-}
-
-const setUp = async (o: Operator) => {
-  const { settings, members } = o.site
-  if (settings['pki.from']) {
-    o.certificates.ca('ca', { days: 3650 })
-    for (const name of ['haproxy-check', 'billing']) o.certificates.client(name, { days: 365 })
-    o.certificates.client('admin', { days: 365, subject: '/CN=root' })
-    o.certificates.client('pg', { days: 365, subject: '/O=pg' })
-    Object.keys(members).forEach(o.issue)
-  }
-  o.world.startClients(settingsOf(o.site))
-  await o.once('all')
-  if (settings['access']) await o.once('13-client-access')
 }
 
 const applies = (operation: string, { settings }: Site) =>

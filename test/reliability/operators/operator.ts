@@ -42,8 +42,10 @@ const operator = (lab: TestLab, machine: string): Operator => {
   const wants = (...settings: Setting[]) =>
     writeFileSync(join(folder, 'hosts.yaml'), withSettings(original, settings), { mode: 0o600 })
   wants()
+  // A lower retention needs the cluster's name.
+  const confirmed = (book: string) => (book === '08-backup' ? ['--confirm-cluster', clusterOf(lab.name)] : [])
   const start = (book: string, ...flags: string[]) =>
-    startRun(book, 'hosts.yaml', ['--yes', ...flags], { cwd: folder, machine })
+    startRun(book, 'hosts.yaml', ['--yes', ...confirmed(book), ...flags], { cwd: folder, machine })
   return {
     who: `${userInfo().username}@${machine}`,
     wants,

@@ -9,8 +9,9 @@ import {
 } from '../../../../lib/resources/files.ts'
 import { osPackage } from '../../../../lib/resources/packages.ts'
 import { unit } from '../../../../lib/resources/systemd.ts'
-import type { Resource } from '../../../../lib/steps/ensure.ts'
+import { type Resource, withLosses } from '../../../../lib/steps/ensure.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
+import { protection } from '../../../../lib/steps/losses.ts'
 import { sh, upload } from '../../../../lib/steps/script.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { template } from '../../config/template.ts'
@@ -18,6 +19,7 @@ import { homeAndTmpValues } from '../../config/unit.ts'
 import type { ClusterSpec, HostSpec } from '../../inventory/cluster.ts'
 import * as paths from '../../inventory/paths.ts'
 import type { Elsewhere } from '../../inventory/schema/elsewhere.ts'
+import { copyProgramLosses, movedCopies } from '../losses.ts'
 import { type Manifest, parseManifest } from '../manifest.ts'
 import { backupTimeout, noMetrics } from '../service.ts'
 import { environmentOf, resticFlags, sshKeysOf } from './credentials.ts'
@@ -116,7 +118,7 @@ const resticProgram: Resource = async host => {
 }
 
 /** New settings clear the last failure, such as a refused prune. They also apply to a copy that is running. */
-const copyProgram =
+export const copyProgram =
   (elsewhere: Elsewhere): Resource =>
   async member => {
     const text = template('etcd-backup-copy.sh', copyProgramValues(member.cluster, member, elsewhere))
@@ -126,14 +128,23 @@ const copyProgram =
       systemctl reset-failed ${copyService} 2>/dev/null || :
       ${change.script ?? []}
       systemctl try-restart ${copyService} --no-block 2>/dev/null || :`
-    return { ...change, script }
+    return { ...change, script, losses: await copyProgramLosses(member, copyService) }
   }
+
+/** The member has copied to another repository. The part after `://` is also in a URL with a login. */
+const otherRepository = async (member: Host, { repository }: Elsewhere) => {
+  const [copy, isSame] = await Promise.all([
+    lastCopyOf(member),
+    contains(member, resticEnvironment, repository.replace(/^.*:\/\//, '')),
+  ])
+  return copy && !isSame ? [movedCopies('the installed repository of backup.elsewhere')] : []
+}
 
 /** Everything that a member needs for `backup.elsewhere`. */
 export const copyServiceResources = (member: Host, elsewhere: Elsewhere): Resource[] => [
   resticProgram,
   directory(resticDirectory, { mode: '0700' }),
-  ...credentialFiles(elsewhere),
+  ...credentialFiles(elsewhere).map(one => withLosses(one, () => otherRepository(member, elsewhere))),
   copyProgram(elsewhere),
   file(UNIT_FILE, template('etcd-backup-copy.service', copyServiceValues(member.cluster, elsewhere))),
   unit(copyService),
@@ -152,5 +163,11 @@ export const noCopyService: Resource = async host => {
     rm -rf ${copyState}
     rm -f ${own}
     rmdir ${resticDirectory} 2>/dev/null || :`
-  return { resource: `unit ${copyService}`, how: 'remove, with its credentials', script, daemonReload: true }
+  return {
+    resource: `unit ${copyService}`,
+    how: 'remove, with its credentials',
+    script,
+    daemonReload: true,
+    losses: [protection('the copies of the backups (backup.elsewhere)')],
+  }
 }

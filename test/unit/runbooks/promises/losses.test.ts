@@ -174,10 +174,11 @@ test('the question of a restart also covers the metrics URLs that end', async ()
   const w = await secured(['firewall: nftables', 'monitoring: { from: [10.0.0.5] }'])
   w.asked.length = 0
   // The terminal cuts a plan only if the question follows it.
-  w.onAsked(() => assert.equal(w.events.at(-1)?.event, 'plan'))
+  w.onAsked(() => w.asked.length > 1 && assert.equal(w.events.at(-1)?.event, 'plan'))
   await w.run(settings, [], { ...w.demo, monitoring: { ...w.demo.monitoring, from: [] } })
   assert.match(warnings(w), /no longer serve metrics at .*http:\/\/10\.0\.0\.11:2381/)
-  assert.equal(w.asked.length, 1)
+  assert.match(w.asked[0]!, /^This run ends the metrics/)
+  assert.equal(w.asked.length, 2)
 })
 
 for (const tool of ['nftables', 'ufw'])

@@ -1,0 +1,87 @@
+import { stopIf } from '../../../lib/errors/problem.ts'
+import { compare, type ResourcesOf } from '../../../lib/steps/ensure.ts'
+import type { FactCache } from '../../../lib/steps/facts.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { type Loss, notEnding, UNCONFIRMED } from '../../../lib/steps/losses.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+
+// An old inventory looks like the wish to end a protection. A run that does not get the cluster's name keeps it.
+
+/** Several runbooks find these protections, and a run asks about each one once. */
+export const METRICS = 'the metrics for Prometheus (monitoring.from)'
+export const VIRTUAL_IP = 'the virtual IP (virtualAddress)'
+export const LOAD_BALANCERS = 'a load balancer (loadBalancers)'
+
+type Cluster = { facts: FactCache }
+type Found = { host: Pick<Host, 'name'>; losses: Loss[] }
+
+const decisions = new WeakMap<FactCache, Map<string, 'ended' | 'kept'>>()
+
+/** The result of `mayEnd` for this protection, if this run has called it. */
+export const decisionOn = ({ facts }: Cluster, item: string) => decisions.get(facts)?.get(item)
+
+/** Whether the run applies the inventory. In a repair, an upgrade or a new start, the cluster's name confirms something else. */
+function appliesInventory({ name, options }: Run) {
+  return (
+    /^(all|0[0-8]-.*|15-monitoring)$/.test(name) &&
+    !(options as Run<'new-cluster'>['options']).own.has('new-cluster')
+  )
+}
+
+/** 11-members also moves members, and removes the load balancer on a machine that leaves. */
+export const changesAddresses = (run: Run): boolean => appliesInventory(run) || run.name === '11-members'
+
+/**
+ * Names the protections among these losses, and asks for the cluster's name. Returns false in a run that must not ask,
+ * such as with --yes alone. The caller then keeps them, and the run is refused after all its other work.
+ */
+export async function mayEnd(run: Run, found: Found[], mayAsk = appliesInventory(run)): Promise<boolean> {
+  const { cluster, options, losses } = run
+  const protections = found.map(({ host, losses }) => ({
+    host,
+    losses: losses.filter(one => one.isProtection),
+  }))
+  const items = protections.flatMap(({ losses }) => losses.flatMap(({ items }) => items))
+  if (!items.length) return true
+
+  const drift = protections.map(({ host, losses }) => ({ host, changes: [{ resource: '', losses }] }))
+  await losses.show(drift)
+  const isEnded =
+    mayAsk &&
+    Boolean(!options.yes || options.confirmCluster || options.dryRun) &&
+    (await losses.confirm(drift).then(
+      () => true,
+      error => {
+        if (error.kind !== UNCONFIRMED) throw error
+        return false
+      },
+    ))
+  const decided = decisions.getOrInsert(cluster.facts, new Map())
+  for (const item of items) decided.set(item, isEnded ? 'ended' : 'kept')
+  if (!isEnded) run.finally(refuseIfKept)
+  return isEnded
+}
+
+function refuseIfKept({ cluster }: Run) {
+  const kept = [...decisions.get(cluster.facts)!].flatMap(([item, decision]) =>
+    decision === 'kept' ? item : [],
+  )
+  return stopIf(
+    kept.length > 0 && notEnding(kept, 'that stays as it is. This refusal has stopped no other step'),
+  )
+}
+
+/** The hosts on which these resources would end a protection, with all their losses. */
+export async function endedBy(hosts: Host[], resourcesOf: ResourcesOf) {
+  const found = await onAll(hosts, async host => ({
+    host,
+    losses: (await compare(host, await resourcesOf(host))).flatMap(({ losses = [] }) => losses),
+  }))
+  return found.filter(({ losses }) => losses.some(({ isProtection }) => isProtection))
+}
+
+/** The hosts that may get these resources. Without the cluster's name, a host that would lose a protection is left out. */
+export async function hostsThatMayChange(run: Run, hosts: Host[], resourcesOf: ResourcesOf): Promise<Host[]> {
+  const found = await endedBy(hosts, resourcesOf)
+  return (await mayEnd(run, found)) ? hosts : hosts.filter(host => !found.some(one => one.host === host))
+}

@@ -1,0 +1,113 @@
+import { MANAGED } from '../../../lib/resources/files.ts'
+import { validUrls } from '../../../lib/steps/answers.ts'
+import { type Loss, protection } from '../../../lib/steps/losses.ts'
+import { compacts, keepsLessHistory, lostHistory } from '../cluster/compaction.ts'
+import { hostIn } from '../cluster/member-list.ts'
+import { type Member, tlsPhaseFor } from '../cluster/state.ts'
+import {
+  type Flags,
+  hasAllowedPeerNames,
+  metricsUrls,
+  type Settings,
+  wantedSettings,
+} from '../config/etcd-yaml.ts'
+import { flagsOf } from '../config/formats.ts'
+import { STYLES } from '../config/styles.ts'
+import { decisionOn, METRICS } from '../inventory/protections.ts'
+
+// The settings of a member that protect it, and that the inventory lacks. They stay in its file until 04-cluster
+// gets the cluster's name. So an old inventory does not block a start, a restore or a higher quota.
+
+type Protective = { item: string; config: Settings }
+
+const managedSettings = ({ settings, settingsTexts, style }: Member): Flags | undefined =>
+  style && settingsTexts[STYLES[style].path]?.includes(MANAGED) ? settings : undefined
+
+/** At another address or port, no firewall rule would guard the metrics. */
+function metrics({ cluster, address }: Member, now: Flags): Protective[] {
+  const urls = metricsUrls(address, cluster.etcd.metricsPort)
+  const isLost =
+    !cluster.monitoring.from.length && now['listen-metrics-urls'] === urls && address !== '127.0.0.1'
+  return isLost ? [{ item: METRICS, config: { 'listen-metrics-urls': urls } }] : []
+}
+
+function compaction(now: Flags, wanted: Flags): Protective[] {
+  const { 'auto-compaction-mode': mode = 'periodic', 'auto-compaction-retention': retention = '' } = now
+  const isValid = /^(periodic (\d+|(\d+[hms])+)|revision \d+)$/.test(`${mode} ${retention}`)
+  if (!isValid || !compacts(now) || (compacts(wanted) && !keepsLessHistory(now, wanted))) return []
+  const lost = compacts(wanted) ? `the history of ${retention}` : 'compaction'
+  const config = { 'auto-compaction-mode': mode, 'auto-compaction-retention': retention }
+  return [{ item: `${lost} (auto-compaction-retention)`, config }]
+}
+
+function peerNames({ cluster }: Member, now: Flags, wanted: Flags): Protective[] {
+  if (cluster.pki.guardPeers || !hasAllowedPeerNames(now) || hasAllowedPeerNames(wanted)) return []
+  const key = now['peer-cert-allowed-cn'] ? 'allowed-cn' : 'allowed-hostname'
+  const section = {
+    ...Object(cluster.etcd.config['peer-transport-security']),
+    [key]: now[`peer-cert-${key}`]!.split(','),
+  }
+  return [
+    {
+      item: 'the check of the names of peers (pki.guardPeers)',
+      config: { 'peer-transport-security': section },
+    },
+  ]
+}
+
+/** Only a member that serves shows that its values are valid. etcd refuses cipher suites together with TLS 1.3. */
+function tlsLimits({ status }: Member, now: Flags, wanted: Flags): Protective[] {
+  const keys = ['tls-min-version', 'cipher-suites']
+  if (!status || keys.some(key => key in wanted)) return []
+  return keys
+    .filter(key => /^[\w.,]+$/.test(now[key] ?? ''))
+    .map(key => ({
+      item: `the limit on TLS (${key})`,
+      config: { [key]: key === 'cipher-suites' ? now[key]!.split(',') : now[key] },
+    }))
+}
+
+function protectiveSettings(member: Member): Protective[] {
+  const now = managedSettings(member)
+  if (!now) return []
+  const wanted = flagsOf(wantedSettings({ cluster: member.cluster, member, phase: tlsPhaseFor(member) }))
+  return [
+    ...metrics(member, now),
+    ...compaction(now, wanted),
+    ...peerNames(member, now, wanted),
+    ...tlsLimits(member, now, wanted),
+  ]
+}
+
+/** The protections that the settings of the inventory would end on this member. */
+export const protectionsInSettings = (member: Member): Loss[] =>
+  protectiveSettings(member).map(({ item }) => protection(item))
+
+/** The settings that override `etcd.config` on this member. */
+export const keptSettings = (member: Member): Settings =>
+  Object.assign(
+    {},
+    ...protectiveSettings(member)
+      .filter(({ item }) => decisionOn(member.cluster, item) !== 'ended')
+      .map(({ config }) => config),
+  )
+
+/** The history that new settings may discard. A shorter retention in a managed file is a protection instead. */
+export function lostHistoryOn(member: Member, wanted: Flags): Loss[] {
+  const { status, settings } = member
+  const isProtection = settings && managedSettings(member) && keepsLessHistory(settings, wanted)
+  return status && settings && !isProtection ? [lostHistory(settings, wanted)] : []
+}
+
+export const PEER_NETWORK = 'the separate network of the peers (peerAddress)'
+
+/** The member's peer port would move to the address for clients. A cluster that grows must leave loopback. */
+export function lostPeerNetwork(member: Member): Loss[] {
+  const now = managedSettings(member) ?? {}
+  const [peer, client] = ['initial-advertise-peer-urls', 'advertise-client-urls'].map(
+    key => validUrls(now[key]?.split(',')).map(hostIn)[0],
+  )
+  const mustLeave = peer === '127.0.0.1' && member.cluster.members.length > 1
+  const isLost = peer && peer !== client && member.peerAddress === client && member.address === client
+  return isLost && !mustLeave ? [protection(PEER_NETWORK)] : []
+}
