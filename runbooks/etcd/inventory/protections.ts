@@ -67,7 +67,7 @@ function refuseIfKept({ cluster }: Run) {
     decision === 'kept' ? item : [],
   )
   return stopIf(
-    kept.length > 0 && notEnding(kept, 'that stays as it is. This refusal has stopped no other step'),
+    kept.length > 0 && notEnding(kept, 'the run has kept each of them, and has continued with its other steps'),
   )
 }
 
