@@ -33,9 +33,12 @@ connects() { request "$1" version; }
 logs_in() { request "$1" v3/auth/authenticate -d "{\"name\":\"$2\",\"password\":\"$3\"}"; } # NAME USER PASSWORD
 
 @test "a company's intermediate CA needs authentication" {
-  run -5 runbook all --yes
+  without_authentication run -5 runbook all --yes
   [[ $output == *'below the root CA “Acme root” could delete all keys'* ]]
   echo '    access: { billing: /billing/, crm: /crm/, web: { write: /web/, httpGateway: true } }' >>"$INVENTORY"
+  runbook all --yes
+  run ! request employee v3/kv/deleterange -d '{"key":"eA=="}'
+  admin auth disable
   run -5 runbook all --yes
   [[ $output == *'can delete all keys: authentication is off'*13-client-access* ]]
   request employee v3/kv/deleterange -d '{"key":"eA=="}'
