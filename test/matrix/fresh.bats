@@ -11,6 +11,7 @@ teardown_file() { lab_down; }
   runbook all --yes
   all_run_it
   [ "$(etcdctls etcd1 --endpoints=https://lb1:2379 put /chain yes)" = OK ]
+  load_balancer_has_no_access
   runbook status
 }
 
