@@ -122,6 +122,10 @@ operate() {
   run -0 runbook 09-restore --snapshot "$(find backups -name '*.db' | sort | tail -n 1)" --yes --confirm-cluster "$(cluster_name)"
   keys_survive
   run -0 runbook status
+  # The old clients have no users, so the operator keeps authentication off.
+  [[ $output == *'! Authentication is off'* ]]
+  echo '    authentication: false' >>"$INVENTORY"
+  run -0 runbook status
   # An adopted cluster keeps its CA, even if peers and clients share it. No other warning may remain.
   [[ $output == *Healthy* || $output == *'(CIS 2.7)'*'nothing urgent'* ]]
   [ "$(grep '^  !' <<<"$output" | grep -cv 'CIS 2.7')" = 0 ]
