@@ -19,6 +19,7 @@ import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
 import { scrapedLoadBalancers, targetFiles } from './etcd/network/scrape-targets.ts'
 import { inspectCertificate, YEAR } from './etcd/pki/certificate.ts'
 import { daysToReplaceCa } from './etcd/pki/validity.ts'
+import { checkVersionsFirst } from './tasks/04-cluster/checks.ts'
 import { dashboard } from './tasks/15-monitoring/grafana.ts'
 import { ensureLocalFiles } from './tasks/15-monitoring/local-files.ts'
 
@@ -41,6 +42,7 @@ export default runbook(
   async run => {
     const { cluster, members, include, report, summary } = run
 
+    await checkVersionsFirst(run)
     await include(preflight)
     const hasOldRules = await keepsOldRules(run)
     await include(startCluster)
