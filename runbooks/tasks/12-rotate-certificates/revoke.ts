@@ -14,6 +14,7 @@ import { unloadedFiles } from '../../etcd/network/haproxy.ts'
 import { hasProvidedCertificates, isExternalCa } from '../../etcd/pki/ca.ts'
 import { ISSUED_SERIAL, inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { installedCertificates } from '../../etcd/pki/host-certificates.ts'
+import { clientCertificates } from '../../etcd/pki/local-record.ts'
 import { saveRevocations } from '../../etcd/pki/revocation.ts'
 import { serialsOf } from '../../etcd/pki/serial-record.ts'
 import { testOnLoadBalancer, testOnMember } from '../../etcd/service/certificate-test.ts'
@@ -59,8 +60,10 @@ async function replacedCertificates({ cluster, hosts }: Run) {
 export async function revokeReplacedCertificates(run: Run) {
   const { cluster, report } = run
   const replaced = await replacedCertificates(run)
+  // The serial number of another tool can have the same form. An adoption has copied those certificates to pki/.
+  const copied = new Set(clientCertificates(cluster).flatMap(one => (one.isRevoked ? [] : one.serial)))
   const isIssued = ({ serial }: { serial: string }) =>
-    !hasProvidedCertificates(cluster, 'client') && ISSUED_SERIAL.test(serial)
+    !hasProvidedCertificates(cluster, 'client') && ISSUED_SERIAL.test(serial) && !copied.has(serial)
   const [due, kept] = [replaced.filter(isIssued), replaced.filter(one => !isIssued(one))]
   if (kept.length && isExternalCa(cluster, 'client'))
     await report(

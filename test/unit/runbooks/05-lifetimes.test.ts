@@ -4,6 +4,7 @@ import { type TestContext, test } from 'node:test'
 import pki from '../../../runbooks/05-pki.ts'
 import rotate from '../../../runbooks/12-rotate-certificates.ts'
 import monitoring from '../../../runbooks/15-monitoring.ts'
+import all from '../../../runbooks/all.ts'
 import { clientFolders } from '../../../runbooks/etcd/clients/access.ts'
 import { ensureClientFolders } from '../../../runbooks/etcd/clients/folder.ts'
 import { expiringClients } from '../../../runbooks/etcd/health/status/clients.ts'
@@ -151,6 +152,8 @@ for (const [caDays, ahead] of [
     assert.deepEqual(await findings(), [])
     t.mock.timers.tick(3 * DAY)
     assert.ok((await findings()).length)
+    w.closeTerminal()
+    assert.equal(await w.run(all), 0, 'the nightly jobs go on')
     for (const finding of await findings())
       assert.match(finding, /^warn .* CA on .*12-rotate-certificates.ts --ca/s)
   })

@@ -18,6 +18,7 @@ import type { simulate } from '../simulation/simulation.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 import { withoutEffect } from '../simulation/without-effect.ts'
 import { findingsOf, freshCluster } from './guards/fixture.ts'
+import { adopted, daysAgo, reread } from './ways-in/fixture.ts'
 
 type World = Pick<ReturnType<typeof simulate>, 'machines'>
 
@@ -135,4 +136,19 @@ test('certificates that end with their CA are not revoked', async () => {
   const { w } = await runningCluster()
   await w.run(rotate, ['--ca'])
   assert.deepEqual(crls(w), onAllMembers([]))
+})
+
+test('the certificates of another tool stay valid, because clients may share them', async () => {
+  const w = await adopted()
+  await w.provide('etcd2', { commonName: 'member-etcd2' }, { at: daysAgo(1) })
+  await w.run(rotate)
+  assert.match(w.printed(), /does not revoke the earlier certificates of etcd2 from another tool/)
+  assert.deepEqual([crls(w), w.asked], [onAllMembers([]), []])
+})
+
+test('they also stay valid when the runbooks issue their successors with the same CA', async () => {
+  const w = await adopted(['loadBalancers: { lb1: 10.0.0.21 }'])
+  const old = installed(w)
+  await w.run(rotate, [], reread(w.demo, { from: undefined, clientCa: w.ca.files, peerCa: w.ca.files }))
+  assert.deepEqual([crls(w), installed(w).filter(one => old.includes(one))], [onAllMembers([]), []])
 })
