@@ -74,7 +74,7 @@ list_new_member() {
 # The steps of "Addresses" in docs/coming-from.md.
 open_peer_port() {
   sed -i '/peerAddress: 127.0.0.1/d' "$INVENTORY"
-  run -0 runbook 04-cluster --yes --allow-downtime --confirm-cluster "$LAB"
+  run -0 runbook 04-cluster --yes --allow-downtime --confirm-cluster "$(cluster_name)"
 }
 
 add_member() {
