@@ -184,6 +184,16 @@ async function untilLeaderRenews(cluster: Cluster, prefix: string): Promise<Prob
   return (await waitFor(cluster, hasNoLeader, TIMEOUT))[0]
 }
 
+/** `pause` for a run that goes on in any case. A primary that has just failed gets its failover first. Returns why it failed. */
+export const pauseIfPossible = async (cluster: Cluster, prefix: string): Promise<Problem | undefined> => {
+  try {
+    await stopIf(untilLeaderRenews(cluster, prefix))
+    await pause(cluster, prefix)
+  } catch (error) {
+    return unlessInterrupted(error)
+  }
+}
+
 /** Deletes the marker. An own pause ends with it. */
 async function deleteMarker(cluster: Cluster, prefix: string) {
   const keys = await readPatroniKeys(cluster, prefix)

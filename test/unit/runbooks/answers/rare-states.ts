@@ -91,7 +91,7 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   wrongDnsRecords([member.cluster.members[1]!]),
   oldResticOn(member),
   explainEtcdctl(member, 'permission denied'),
-  explainEtcdctl(member, 'user name is empty'),
+  explainEtcdctl(like(member, { tlsPhase: 'tls' }), 'user name is empty'),
   incompatibleSetting(withOldVersion(member)),
   v2Keys(withOldVersion(member)),
   passwordsAtRisk({

@@ -16,7 +16,7 @@ const withOldPatroni = async () => {
 
 const oneMember = async () => {
   const s = newSite({ ...SETTINGS, members: { etcd1: '10.0.0.11' } })
-  await s.run('all')
+  await s.setUpWithoutAuth()
   await s.run(`${ACCESS} --allow-downtime`)
   return s
 }
@@ -64,6 +64,14 @@ describe('--allow-downtime', () => {
     assert.deepEqual(s.actions(STOP), ['txn', ...RESTARTS, 'txn'])
     assert.match(printed(s), /on pg2\. The run can demote/)
     assertUnharmed(s)
+  })
+
+  test('does not pause while the primary is down, because a replica must replace it', async () => {
+    const s = await withOldPatroni()
+    s.turnOff('pg1')
+    await s.run('04-cluster --restart --limit etcd3 --allow-downtime')
+    assert.deepEqual(s.actions(STOP), ['restart'])
+    assert.match(printed(s), /No leader of Patroni .* The run can demote/)
   })
 
   test('does not pause for the reboot of the primary, which then needs its failover', async () => {
