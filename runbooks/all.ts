@@ -23,8 +23,6 @@ import { remindOfTargets } from './etcd/network/scrape-targets.ts'
 import { advertisedAddresses } from './etcd/pki/advertised.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { correctSettings } from './etcd/service/correct-settings.ts'
-import { checkUnmanagedHosts } from './tasks/03-datadir/existing-files.ts'
-import { checkVersionsFirst } from './tasks/04-cluster/checks.ts'
 import {
   applyAccess,
   authNotApplied,
@@ -34,6 +32,7 @@ import {
 } from './tasks/all/access.ts'
 import { confirmNewClientPort } from './tasks/all/ports.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
+import { refuseBeforeFirstChange } from './tasks/all/refusals.ts'
 
 export default runbook(
   import.meta,
@@ -85,8 +84,7 @@ export default runbook(
     const hadTls = !isNew && formed.every(({ tlsPhase }) => tlsPhase === 'tls')
     await stopIf(formerDirectory(run), isNew && unfitForAuth(cluster))
     await confirmNewClientPort(run)
-    await checkVersionsFirst(run)
-    await checkUnmanagedHosts(run)
+    await refuseBeforeFirstChange(run)
 
     await include(preflight, { membersWillStart: true })
     await confirmLostServices(run)

@@ -5,22 +5,12 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { dataWithoutSettings } from '../../etcd/cluster/data-without-settings.ts'
 import { dataAndWalPaths, stickyParents } from '../../etcd/cluster/directories.ts'
-import { hasManagedSettings, inspect, inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
 import { lostData } from '../../etcd/health/recovery.ts'
-import { backupScript } from '../../etcd/inventory/paths.ts'
 
 export async function checkForOtherData({ members, check }: Run) {
   const problems = (await inspectMembers(members)).map(dataWithoutSettings)
   await check('Check for data of another cluster', firstFailure(problems))
-}
-
-/** The same check before 02-unit, which would enable a unit next to that data. A member that has lost files gets them first. */
-export async function checkUnmanagedHosts(run: Run) {
-  const members = await hostsWhere(
-    await inspectMembers(run.members),
-    async one => one.hasData && !hasManagedSettings(one) && !(await one.file(backupScript(one.cluster))),
-  )
-  if (members.length) await checkForOtherData({ ...run, members })
 }
 
 /** Passes after a loss of data, because a restore needs the data directories. */

@@ -91,12 +91,3 @@ export async function checkVersions({ cluster, members, check }: Run) {
     state.members.some(isInFormedCluster) && wouldChangeVersion(state, membersOf(state, members)),
   )
 }
-
-/** The same check, for a runbook that changes hosts before it includes 04-cluster. */
-export async function checkVersionsFirst(run: Run) {
-  const state = await inspect(run.cluster)
-  const members = membersOf(state, run.members)
-  // A stopped member starts first. Until then, 01-install and 02-unit leave running members alone.
-  if (wouldChangeVersion(state, members) && !members.some(member => member.hasData && isStopped(member)))
-    await checkVersions(run)
-}
