@@ -1,8 +1,9 @@
 import { type Advice, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { prefixLeak, releaseWithoutLeak } from '../inventory/prefix-leak.ts'
 import { compareVersions, minor } from '../inventory/releases.ts'
-import { type ClusterState, type Member, serving } from './state.ts'
+import { type ClusterState, inspect, isStopped, type Member, membersOf, serving } from './state.ts'
 
 /** The newest running version of each minor version, in ascending order. */
 export const runningVersions = ({ members }: ClusterState): string[] => {
@@ -73,6 +74,15 @@ const wouldDowngrade = (state: ClusterState, members: Member[]): Problem | undef
 /** The inventory's settings would give these running members a version that only 10-upgrade may give them. */
 export const wouldChangeVersion = (state: ClusterState, members: Member[]): Problem | undefined =>
   wouldEndUpgrade(state, members) ?? wouldDowngrade(state, members)
+
+/** For a runbook that changes hosts before it includes 04-cluster. A stopped member starts first. @throws Problem exit 5 */
+export async function checkVersionsFirst(run: Run) {
+  const state = await inspect(run.cluster)
+  const members = membersOf(state, run.members)
+  const refusal = wouldChangeVersion(state, members)
+  if (refusal && !members.some(member => member.hasData && isStopped(member)))
+    await run.check('Check that the members can run this version', refusal)
+}
 
 /** A warning while a member runs a version that leaks keys. If the inventory chooses such a version, it has its own warning. */
 export const leakingMembers = (state: ClusterState, hasAuth = state.authentication): Problem | undefined => {

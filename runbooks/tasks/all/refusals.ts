@@ -2,8 +2,8 @@ import { firstFailure } from '../../../lib/errors/problem.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { dataWithoutSettings } from '../../etcd/cluster/data-without-settings.ts'
-import { hasManagedSettings, inspect, isStopped, type Member, membersOf } from '../../etcd/cluster/state.ts'
-import { wouldChangeVersion } from '../../etcd/cluster/versions.ts'
+import { hasManagedSettings, inspectMembers, type Member } from '../../etcd/cluster/state.ts'
+import { checkVersionsFirst } from '../../etcd/cluster/versions.ts'
 import { backupScript } from '../../etcd/inventory/paths.ts'
 
 /** A member that has only lost its unit and its settings gets them from the chain. Only a member has the backup program. */
@@ -12,14 +12,9 @@ const hasUnknownData = async (member: Member) =>
 
 /** The refusals of 03-datadir and 04-cluster that no earlier runbook of the chain lifts. @throws Problem exit 5 */
 export async function refuseBeforeFirstChange(run: Run) {
-  const state = await inspect(run.cluster)
-  const members = membersOf(state, run.members)
+  await checkVersionsFirst(run)
 
-  // A stopped member starts first. Until then, 01-install and 02-unit leave running members alone.
-  const mustStart = members.some(member => member.hasData && isStopped(member))
-  const otherVersion = !mustStart && wouldChangeVersion(state, members)
-  await run.check('Check that the members can run this version', otherVersion ?? false)
-
+  const members = await inspectMembers(run.members)
   // 02-unit would enable a unit next to that data.
   const otherData = await firstFailure((await hostsWhere(members, hasUnknownData)).map(dataWithoutSettings))
   await run.check('Check for data of another cluster', otherData ?? false)

@@ -22,6 +22,7 @@ test('no other script or advice has an mv of data', () => {
     'runbooks/etcd/backup/fetch.ts', // a local backup
     'runbooks/etcd/cluster/data-without-settings.ts', // a unit
     'runbooks/etcd/cluster/directories.ts', // a planted file
+    'runbooks/etcd/cluster/moved-directory.ts', // data that stays in use
     'runbooks/etcd/cluster/other-etcd.ts', // a unit
     'runbooks/etcd/cluster/renamed-data.ts',
     'runbooks/etcd/health/status/storage.ts', // backups
