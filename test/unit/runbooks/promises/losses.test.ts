@@ -112,8 +112,12 @@ test('a certificate gains a name without a question, and loses a name only after
   const { w, demo } = await runningCluster()
   demo.members[0]!.addresses = ['old.example.com']
   await w.run(pki)
+  assert.equal(w.asked.length, 0)
   await w.run(rotate)
-  assert.deepEqual(w.asked, [])
+  assert.match(
+    w.asked.splice(0).join('\n'),
+    /^All clients reconnect once.* Revoke the replaced certificates\?$/,
+  )
   demo.members[0]!.addresses = ['new.example.com']
   await assertAsks(w, words => w.run(pki, words), /^etcd1: .* connect to old\.example\.com$/m, /put_pair/)
 })
