@@ -91,5 +91,3 @@ export async function checkVersions({ cluster, members, check }: Run) {
     state.members.some(isInFormedCluster) && wouldChangeVersion(state, membersOf(state, members)),
   )
 }
-
-export { checkVersionsFirst } from '../../etcd/cluster/versions.ts'
