@@ -15,7 +15,7 @@ const REPLACED =
 /** As Go's strconv.ParseBool reads it. */
 export const isOn = (value = ''): boolean => /^(1|t|true)$/i.test(value)
 
-/** A cluster without compaction gets the default mode and retention. */
+/** A cluster without compaction gets the default mode, and a new retention. */
 const isReplaced = (key: string, settings: Flags) =>
   REPLACED.test(key) || (key.startsWith('auto-compaction-') && !compacts(settings))
 
@@ -74,7 +74,7 @@ export const importSettings = (
   const problemOf = (flag: string) =>
     problems.find(({ key }) => key === placeOf(flag).reverse().filter(Boolean).join('.'))?.problem
   const config = asConfig(candidates.filter(([flag]) => !problemOf(flag)))
-  if (kubernetesCompacts) config['auto-compaction-retention'] = '0'
+  if (!compacts(settings)) config['auto-compaction-retention'] = kubernetesCompacts ? '0' : '1h'
 
   const unknown = own.filter(key => !known.includes(key))
   const comments = [
@@ -91,7 +91,7 @@ export const importSettings = (
     !compacts(settings) &&
       (kubernetesCompacts
         ? 'Compaction stays off, because kube-apiserver compacts this cluster.'
-        : 'Compaction was off. The adoption switches it on, and keeps one hour of history. For more, set auto-compaction-retention under etcd.config.'),
+        : 'Compaction was off. The adoption switches it on, and keeps one hour of history. For more, raise auto-compaction-retention.'),
   ]
   return { config, comments: comments.filter(comment => typeof comment === 'string') }
 }

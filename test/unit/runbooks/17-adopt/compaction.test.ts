@@ -6,12 +6,13 @@ import { beforeMove } from '../16-move-fixture.ts'
 import { DEBIAN, discovery, type Setup, unmanaged, withVariables } from './fixture.ts'
 
 const OFF = { 'auto-compaction-retention': '0' }
+const ON = { 'auto-compaction-retention': '1h' }
 const retention = (value: string) => withVariables(DEBIAN, { AUTO_COMPACTION_RETENTION: value })
 const KUBERNETES = { compact_rev_key: 'compact_rev_key\n' }
 
 const CASES: [string, Setup, Record<string, string>, object][] = [
-  ['switches compaction on', DEBIAN, {}, {}],
-  ['switches it on for a retention of 0', retention('0'), {}, {}],
+  ['switches compaction on', DEBIAN, {}, ON],
+  ['switches it on for a retention of 0', retention('0'), {}, ON],
   [
     'keeps the retention of the cluster',
     retention('72h'),

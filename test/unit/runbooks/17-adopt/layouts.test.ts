@@ -33,7 +33,7 @@ test('a key without a value is absent, as in the sample file of etcd', async () 
   const { etcd, comments } = await inventoryOf(
     withFile('wal-dir:\ncors:\nclient-transport-security:\n  cert-file:\n'),
   )
-  assert.deepEqual([etcd.walBase, etcd.config], [undefined, {}])
+  assert.deepEqual([etcd.walBase, etcd.config], [undefined, { 'auto-compaction-retention': '1h' }])
   assert.doesNotMatch(comments, /null/)
 })
 
@@ -58,6 +58,7 @@ test('nested keys are imported, and keys that etcd ignores at the top level are 
   assert.deepEqual(etcd.config, {
     'socket-options': { 'reuse-port': true },
     'client-transport-security': { 'allowed-cn': ['app'] },
+    'auto-compaction-retention': '1h',
   })
   assert.match(comments, /Not imported.*peer-cert-allowed-cn at the top level/)
 })
@@ -80,6 +81,7 @@ test('every setting is imported or named, and the value of an unknown variable i
     'experimental-distributed-tracing-service-name': 'the "shop"',
     'peer-transport-security': { 'allowed-cn': ['peer'] },
     'max-wals': 9,
+    'auto-compaction-retention': '1h',
   })
   for (const name of [
     'log-outputs',
@@ -99,14 +101,14 @@ test('the rotation of a log file is left out with that file, because etcd would 
   const { etcd, comments, shown } = await inventoryOf(
     withFile("log-outputs: [/var/log/etcd.log]\nenable-log-rotation: true\nlog-rotation-config-json: '{}'\n"),
   )
-  assert.deepEqual(etcd.config, {})
+  assert.deepEqual(etcd.config, { 'auto-compaction-retention': '1h' })
   assert.match(comments, /enable-log-rotation/)
   assert.match(shown, /etcd will log to the journal instead of .var.log.etcd.log/)
 })
 
 test('settings that hide the log from the runbooks are left out, with a comment', async () => {
   const { etcd, comments } = await inventoryOf(withFile('log-level: error\nlog-format: console\n'))
-  assert.deepEqual(etcd.config, {})
+  assert.deepEqual(etcd.config, { 'auto-compaction-retention': '1h' })
   assert.match(comments, /Not imported: log-level: error.*Not imported: log-format: console/s)
 })
 
