@@ -1,5 +1,7 @@
 import { createPublicKey, type KeyObject } from 'node:crypto'
 import { isIP } from 'node:net'
+import { join } from 'node:path'
+import { textOf } from '../../../lib/resources/local-files.ts'
 import { type ClusterSpec, type HostSpec, srvTarget } from '../inventory/cluster.ts'
 import { type Ca, type CaKind, hasProvidedCertificates } from './ca.ts'
 import {
@@ -35,6 +37,12 @@ const discoveredAs = (cluster: ClusterSpec, member: HostSpec): string[] => {
   return discoveryDomain ? [discoveryDomain, srvTarget(cluster, member, 'server')] : []
 }
 
+export const leafDaysFile = ({ pki }: Pick<ClusterSpec, 'pki'>) => join(pki.directory, 'leaf-days')
+
+/** The last `pki.leafDays`. It stays in force until the cluster's name ends it. */
+export const recordedLeafDays = (cluster: Pick<ClusterSpec, 'pki'>): number | undefined =>
+  Number(/^\d{1,5}$/m.exec(textOf(leafDaysFile(cluster)) ?? '')?.[0]) || undefined
+
 const leaf = (
   { pki }: ClusterSpec,
   commonName: string,
@@ -46,7 +54,7 @@ const leaf = (
   algorithm: pki.algorithm,
   sans: sansOf(names),
   purposes,
-  days: pki.leafDays ?? YEAR, // see `withLifetime`
+  days: pki.leafDays ?? recordedLeafDays({ pki }) ?? YEAR, // see `withLifetime`
 })
 
 const caName = (cluster: ClusterSpec, kind: CaKind, id: string) =>
@@ -76,7 +84,7 @@ export const withLifetime = (
   ca: Ca,
   spec: CertificateSpec,
 ): CertificateSpec =>
-  !cluster.pki.leafDays && servesOnlyThisCluster(cluster, kind, ca)
+  !cluster.pki.leafDays && !recordedLeafDays(cluster) && servesOnlyThisCluster(cluster, kind, ca)
     ? { ...spec, days: Number.POSITIVE_INFINITY }
     : spec
 

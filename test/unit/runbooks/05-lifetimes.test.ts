@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, readFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import pki from '../../../runbooks/05-pki.ts'
 import rotate from '../../../runbooks/12-rotate-certificates.ts'
@@ -12,6 +12,7 @@ import { pair } from '../../../runbooks/etcd/inventory/paths.ts'
 import { CA_KINDS } from '../../../runbooks/etcd/pki/ca.ts'
 import { ensureCa } from '../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { daysLeft, inspectCertificate } from '../../../runbooks/etcd/pki/certificate.ts'
+import { leafDaysFile } from '../../../runbooks/etcd/pki/profiles.ts'
 import { recordCertificateSerials } from '../../../runbooks/etcd/pki/serial-record.ts'
 import { TEAMS } from '../etcd/clients/site.ts'
 import { cluster, DAY } from '../etcd/pki/fixtures.ts'
@@ -102,11 +103,29 @@ test('without pki.leafDays, one run replaces short certificates, and revokes not
   const { w, demo } = site
   assert.deepEqual(yearsLeft(site), [1])
   demo.pki.leafDays = undefined
+  rmSync(leafDaysFile(demo), { force: true }) // 0.10.0 has no such record
   w.log.length = 0
   w.closeTerminal()
   await w.run(pki)
   assert.doesNotMatch(w.log.join(), /revoked\.crl|systemctl restart/)
   assert.deepEqual([yearsLeft(site), await w.run(pki)], [[10], 0])
+})
+
+test("only the cluster's name ends pki.leafDays, and the renewal goes on without it", async t => {
+  const site = await runningCluster()
+  const { w, demo } = site
+  oneYear(site)
+  await addClients(site)
+  later(t, 300)
+  await w.run(pki)
+  demo.pki.leafDays = undefined
+  t.mock.timers.tick(300 * DAY)
+  await assert.rejects(w.run(pki, ['--yes']), { exit: 5, message: /^Not ending the short life/ })
+  assert.deepEqual(yearsLeft(site), [1])
+  t.mock.timers.tick(DAY)
+  await w.run(pki)
+  assert.match(w.asked.join(), /This run ends the short life/)
+  assert.deepEqual([yearsLeft(site), await w.run(pki)], [[8], 0])
 })
 
 test('a new pki.leafDays applies to long certificates after two thirds of those days', async t => {
