@@ -15,7 +15,7 @@ import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/
 import { advertisedEndpoints } from './advertised.ts'
 import { inspectCertificate } from './certificate.ts'
 import { CRL_DATE, decodeCrl, encodeCrl, serialsIn } from './crl.ts'
-import { clientCertificates, LOCAL_RECORD, REVOKED, revokedLocally } from './local-record.ts'
+import { clientCertificates, LOCAL_RECORD, localRecord, REVOKED, revokedLocally } from './local-record.ts'
 
 const installedSerials = async (host: Host): Promise<string[]> => {
   const paths = [pair('client'), pair('server'), pair('peer')].map(({ certificate }) => certificate)
@@ -108,13 +108,24 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
   return change && { ...change, text, diff: unifiedDiff(asText(own.toSorted()), text) || change.diff }
 }
 
+/** A certificate is public, so a load balancer can show any. Only its own count. */
+const serialsInUse = async (host: Host): Promise<string[]> => {
+  const installed = await installedSerials(host)
+  if (host.role === 'member') return installed
+  const ofOthers = [
+    ...localRecord(host.cluster).filter(({ kind, name }) => kind !== 'load-balancer' || name !== host.name),
+    ...clientCertificates(host.cluster, REVOKED),
+  ]
+  return installed.filter(serial => !ofOthers.some(other => other.serial === serial))
+}
+
 /**
  * For a cluster whose data is replaced: also gets the revocations that only lost members had.
  * It leaves out the certificates that the hosts use, because the new cluster could not start without them.
  */
 export const completeRevocationList: Resource = async host => {
   const { cluster } = host
-  const inUse = new Set((await onAll(reachable(hostsOf(cluster)), installedSerials)).flat())
+  const inUse = new Set((await onAll(reachable(hostsOf(cluster)), serialsInUse)).flat())
   const known = [...revokedLocally(cluster), ...readCrlCopy(cluster)]
   return revocationList(
     host,

@@ -5,6 +5,7 @@ import startCluster from '../../../../runbooks/04-cluster.ts'
 import { dataDirectory, pair, revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl, encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { completeRevocationList } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { lose, secured, stopAll } from '../promises/fixture.ts'
@@ -76,7 +77,7 @@ test('revocations that cannot be read do not stop a restore', async () => {
   assert.match(JSON.stringify(w.events), /may accept revoked certificates/)
 })
 
-test('--new-cluster gives each member the revocations, except those of the certificates in use', async () => {
+test('--new-cluster gives each member the revocations, except those of the certificates that their owners use', async () => {
   const w = await secured()
   const inUse = inspectCertificate(w.on('etcd1').files.get(pair('peer').certificate)!.text!)!.serial
   recordRevocations(w.demo.pki.directory, inUse)
@@ -88,4 +89,15 @@ test('--new-cluster gives each member the revocations, except those of the certi
   }
   await w.run(startCluster, ['--new-cluster'])
   assert.deepEqual(crls(w), Array(3).fill(['4711', '4712']))
+})
+
+test('a load balancer cannot keep a revoked certificate valid by showing it', async () => {
+  const w = await secured(['loadBalancers: { lb1: 10.0.0.21 }'])
+  const stolen = w.on('etcd1').files.get(pair('client').certificate)!.text!
+  const { serial } = inspectCertificate(stolen)!
+  w.on('etcd1').files.delete(pair('client').certificate)
+  w.write('lb1', pair('client').certificate, stolen)
+  recordRevocations(w.demo.pki.directory, serial)
+  await w.run(run => run.ensure('Revoke', run.members, () => [completeRevocationList]))
+  assert.ok(crls(w)[0]!.includes(serial))
 })
