@@ -151,6 +151,7 @@ describe('an existing cluster without access', () => {
     await w.run(all, [], { ...w.demo, access: TEAMS, authentication: false })
     w.demo.access = {}
     await w.run(access, ['--yes', '--confirm-cluster', 'demo'])
+    await w.run(access, ['--yes', '--confirm-cluster', 'demo'])
     await w.run(access, ['--yes', '--revoke-unlisted', '--clients-updated'])
     assert.equal(w.etcd.on, false)
   })
