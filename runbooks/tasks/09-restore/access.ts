@@ -3,7 +3,7 @@ import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { cannotReapplyAccess, reapplyAccess } from '../../13-client-access.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { MARK_RESTORED_ACCESS } from '../../etcd/clients/restored.ts'
-import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
+import { clusterHasAuth, missingAuth, wantsAuth } from '../../etcd/clients/users.ts'
 import type { RestoreRun } from './options.ts'
 import type { RestoreMarker } from './progress.ts'
 
@@ -70,5 +70,8 @@ export async function applyAccess(
   { hadAuth }: RestoreMarker,
 ): Promise<Problem | undefined> {
   const isMarked = await markOldAccess(run, members, hadAuth)
-  return isMarked && !run.options.dryRun ? reapplyAccess(run, hadAuth) : undefined
+  if (run.options.dryRun) return
+  if (isMarked) return reapplyAccess(run, hadAuth)
+  // The old cluster may have had authentication, but no member could say so.
+  if (hadAuth === undefined) await run.report(missingAuth(run.cluster))
 }

@@ -172,6 +172,13 @@ test('without access, authentication stays as it was before the restore', async 
   }
 })
 
+test('without access and without a running member, a restore says that authentication is off', async () => {
+  const w = await withClients(undefined)
+  stopAll(w)
+  await w.restore(RESTORE)
+  assert.match(JSON.stringify(w.events), /Authentication is off.*13-client-access/)
+})
+
 test('a restore that switches authentication against the inventory fails', async () => {
   const off = await withOldRights()
   off.cluster.authentication = off.etcd.on = false
