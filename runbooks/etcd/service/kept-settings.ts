@@ -55,12 +55,14 @@ function peerNames({ cluster }: Member, now: Flags, wanted: Flags): Protective[]
   ]
 }
 
-/** Only a member that serves shows that its values are valid. etcd refuses cipher suites together with TLS 1.3. */
-function tlsLimits({ status }: Member, now: Flags, wanted: Flags): Protective[] {
-  const keys = ['tls-min-version', 'cipher-suites']
-  if (!status || keys.some(key => key in wanted)) return []
+/** An invalid value may be the reason why a member is stopped. etcd refuses cipher suites together with TLS 1.3. */
+function tlsLimits(now: Flags, wanted: Flags): Protective[] {
+  const valid = { 'tls-min-version': /^TLS1\.[23]$/, 'cipher-suites': /^TLS_\w+(,TLS_\w+)*$/ }
+  const keys = Object.keys(valid) as (keyof typeof valid)[]
+  if (keys.some(key => key in wanted) || (now['tls-min-version'] === 'TLS1.3' && now['cipher-suites']))
+    return []
   return keys
-    .filter(key => /^[\w.,]+$/.test(now[key] ?? ''))
+    .filter(key => valid[key].test(now[key] ?? ''))
     .map(key => ({
       item: `the limit on TLS (${key})`,
       config: { [key]: key === 'cipher-suites' ? now[key]!.split(',') : now[key] },
@@ -75,7 +77,7 @@ function protectiveSettings(member: Member): Protective[] {
     ...metrics(member, now),
     ...compaction(now, wanted),
     ...peerNames(member, now, wanted),
-    ...tlsLimits(member, now, wanted),
+    ...tlsLimits(now, wanted),
   ]
 }
 

@@ -79,6 +79,14 @@ const EMERGENCIES: [title: string, feature: string, work: (cluster: Cluster) => 
     },
   ],
   [
+    'starts stopped members with their limit on TLS',
+    'tls-min-version',
+    async ({ world, old }) => {
+      for (const m of world.w.machines.values()) m.runs = false
+      await assert.rejects(old.once('04-cluster', '--yes'), NOT_ENDING)
+    },
+  ],
+  [
     'raises the quota, and keeps compaction',
     'compaction',
     async ({ world, old, current }) => {
