@@ -87,7 +87,7 @@ export const statusFromMetrics = async (host: Host): Promise<StatusReading> => {
     applied: number('applied'),
     revision: number('revision'),
     compacted: number('compacted'),
-    keys: number('keys') || undefined,
+    keys: values('keys').map(Number)[0],
     size: number('size'),
     used: number('used'),
     quota: quotaLimit(number('quota')),

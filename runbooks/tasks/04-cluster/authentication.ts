@@ -47,7 +47,7 @@ export async function unfitForAuth(cluster: Cluster) {
 
 /** A bootstrap that was interrupted can have served clients since then. Only the question of --new-cluster covers them. */
 const mayHaveClients = ({ options }: BootstrapRun, { status }: Member) =>
-  !options.own.has('new-cluster') && Boolean(status?.keys)
+  !options.own.has('new-cluster') && status && (status.keys ?? status.revision - 1) > 0
 
 export async function switchAuthenticationOn(run: BootstrapRun) {
   if (!(await getsAuth(run))) return

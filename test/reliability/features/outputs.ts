@@ -27,7 +27,7 @@ export const createOutputs = (
         `id ${id.toString(16)}\nversion ${version}\nhasLeader ${Number(!!leader)}`,
         `isLeader ${Number(leader === m)}\nisLearner ${Number(isLearner)}`,
         `revision ${revision}\napplied ${revision}\nsize ${m.size}\nused 9000000\nquota 2000000000`,
-        `compacted ${clusterOf(m)!.compacted ?? 0}`,
+        `compacted ${clusterOf(m)!.compacted ?? 0}\nkeys 0`,
         ...peersOf(m).flatMap(one => (one === m ? [] : `link ${dataOf(one)!.id.toString(16)}`)),
         leader === m ? list : '',
       ].join('\n')
