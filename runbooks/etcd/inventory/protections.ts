@@ -67,7 +67,8 @@ function refuseIfKept({ cluster }: Run) {
     decision === 'kept' ? item : [],
   )
   return stopIf(
-    kept.length > 0 && notEnding(kept, 'the run has kept each of them, and has continued with its other steps'),
+    kept.length > 0 &&
+      notEnding(kept, 'the run has kept each of them, and has continued with its other steps'),
   )
 }
 

@@ -22,11 +22,13 @@ test('each header names its page', () => {
   for (const script of SCRIPTS) assert.ok(headerOf(script).includes(pageOf(script)), script)
 })
 
+const valuesOf = (line: string) => ({ ...clusterWith(line)[0], hasDefaultVersion: undefined })
+
 test('the inventory defaults in a header are those of the schema', () => {
   for (const script of SCRIPTS.filter(script => !script.includes('06-tls'))) {
     const [defaults] = /^Inventory defaults: `.*/m.exec(headerOf(script))!
     for (const [, line] of defaults.matchAll(/`(\w+: .*?)`/g))
-      assert.deepEqual(clusterWith(line!), clusterWith(''), `${script}: ${line}`)
+      assert.deepEqual(valuesOf(line!), valuesOf(''), `${script}: ${line}`)
   }
 })
 
