@@ -40,6 +40,8 @@ logs_in() { request "$1" v3/auth/authenticate -d "{\"name\":\"$2\",\"password\":
   run ! request employee v3/kv/deleterange -d '{"key":"eA=="}'
   admin auth disable
   run -5 runbook all --yes
+  [[ $output == *'Authentication is off'*13-client-access* ]]
+  without_authentication run -5 runbook all --yes
   [[ $output == *'can delete all keys: authentication is off'*13-client-access* ]]
   request employee v3/kv/deleterange -d '{"key":"eA=="}'
   runbook 13-client-access --yes

@@ -43,7 +43,7 @@ alter() {
 # kubernetes_client NAME: adds this client to the current inventory.
 kubernetes_client() { sed -i "/^    members:\$/i\\    access: { $1: { kubernetes: true } }" "$INVENTORY"; }
 
-# without_authentication COMMAND…: the inventory has `authentication: false` only while this command creates the cluster.
+# without_authentication COMMAND…: the inventory has `authentication: false` only during this command.
 without_authentication() {
   echo '    authentication: false' >>"$INVENTORY"
   "$@"
