@@ -20,8 +20,28 @@ keep_old() { # UNIT PATH...: copies from a killed run stay, because they are the
   done
   # `sync -f` would flush the whole file system.
   find "$kept" ! -type l -exec sync {} +
-  [ $# = 0 ] || printf '%s\n' "$@" >>"$kept/.paths" # last, so that a partial copy is never rolled back
+  { [ $# = 0 ] || printf '%s\n' "$@"; } >>"$kept/.paths" # last, so that a partial copy is never rolled back
   sync "$kept/.paths" "$kept" "$KEPT"
+}
+
+# The user reads the file, and must find the text that the run has read. So root gives no other file away.
+# Shown as: keep the old $3 for a rollback, as the user $2
+keep_old_as() { # UNIT USER PATH SHA256|none: call it after keep_old
+  kept=$KEPT/$1
+  mkdir -p "$kept${3%/*}"
+  if [ "$4" != none ]; then
+    runuser -u "$2" -- head -c 1000000 "$3" </dev/null >"$SESSION/old" || die "$2 cannot read $3"
+    [ "$(sha256_of "$SESSION/old")" = "$4" ] || die "$3 has changed since the run has read it"
+  fi
+  ! grep -qsF " $3 " "$kept/.shared" || return 0
+  attributes=none
+  if [ "$4" != none ]; then
+    install -m 600 "$SESSION/old" "$kept$3"
+    sync "$kept$3"
+    attributes=$(stat -c '%a %g' "$3")
+  fi
+  printf '%s\n' "$2 $3 $attributes" >>"$kept/.shared"
+  sync "$kept/.shared" "$kept"
 }
 
 # Shown as: keep more old files of $1 for a rollback
@@ -58,6 +78,14 @@ roll_back() { # UNIT
     fi
     [ ! -d "${path%/*}" ] || sync "${path%/*}"
   done <"$KEPT/$1/.paths"
+  [ ! -e "$KEPT/$1/.shared" ] || while read -r user path mode group; do
+    if [ "$mode" = none ]; then
+      runuser -u "$user" -- rm -f "$path" </dev/null
+    else
+      cp "$KEPT/$1$path" "$SESSION/old"
+      put_file_as "$user" "$path" "$mode" "$group" old
+    fi
+  done <"$KEPT/$1/.shared"
 }
 
 # Shown as: discard the old files of $1

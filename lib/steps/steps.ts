@@ -67,7 +67,14 @@ export const createSteps = (
   const shown = new Set<string>()
   let lastChange = 'the first checks'
   const log = commandLog(emit)
-  const checkpoint = () => interrupts.checkpoint(lastChange)
+  let isStoppable = true
+  const checkpoint = () => void (isStoppable && interrupts.checkpoint(lastChange))
+  const withoutCheckpoints = (work: () => Promise<void>) => {
+    isStoppable = false
+    return work().finally(() => {
+      isStoppable = true
+    })
+  }
 
   /** Whether the changes that this dry run has planned remove the problem, for example because they are its only advice. */
   const isFixPlanned = ({ kind, details }: Problem) => {
@@ -292,6 +299,7 @@ export const createSteps = (
     forRunbooks,
     step,
     checkpoint,
+    withoutCheckpoints,
     mutate,
     excuse,
     isFixPlanned,
