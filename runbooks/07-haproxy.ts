@@ -29,7 +29,7 @@
 
 import type { Host, Run, Service } from '../lib/index.ts'
 import { file, notice, osPackage, reachable, runbookCommand, running, sh, waitFor } from '../lib/index.ts'
-import { updateClientCredentials } from './etcd/clients/update-folders.ts'
+import { updateClientCredentials } from './etcd/clients/credentials.ts'
 import { needrestartOverride } from './etcd/config/needrestart.ts'
 import { template } from './etcd/config/template.ts'
 import * as paths from './etcd/inventory/paths.ts'

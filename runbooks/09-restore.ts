@@ -20,8 +20,8 @@ import { recheck } from '../lib/steps/wait.ts'
 import { RETRY_OR_CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
-import { endPauses } from './etcd/clients/pause.ts'
-import { updateClientCredentials } from './etcd/clients/update-folders.ts'
+import { updateClientCredentials } from './etcd/clients/credentials.ts'
+import { endProtections } from './etcd/clients/programs/index.ts'
 import { remindToStartUnits } from './etcd/cluster/dependent-units.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
 import { unmountedBackups } from './etcd/cluster/mounts.ts'
@@ -45,11 +45,11 @@ import {
 import { hasLowerQuota, raisedQuota } from './tasks/09-restore/capacity.ts'
 import { cannotCopy, cannotRestore } from './tasks/09-restore/checks.ts'
 import { latestBackup } from './tasks/09-restore/choose-snapshot.ts'
+import { afterGiveUp, type Clients, clientsNotReady, readClients } from './tasks/09-restore/clients.ts'
 import { cancelGiveUp, giveUp, remainingAfterLoss, resumeOrGiveUp } from './tasks/09-restore/give-up.ts'
 import { SKIPPED_GUARDS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
-import { knownClusters } from './tasks/09-restore/last-primary.ts'
 import { removeOldServers } from './tasks/09-restore/load-balancers.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import { endRestore } from './tasks/09-restore/next-steps.ts'
@@ -60,8 +60,6 @@ import {
   restoresKeys,
   usesScratchEtcd,
 } from './tasks/09-restore/options.ts'
-import { deleteElectionKeys, patroniBefore, runningReplicas } from './tasks/09-restore/patroni.ts'
-import { remindOfReplicas, restartKnownClusters, stopReplicas } from './tasks/09-restore/patroni-nodes.ts'
 import { listBackups } from './tasks/09-restore/preview.ts'
 import { membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
@@ -119,7 +117,7 @@ export default runbook(
     needsEveryHost: true,
     exceptions: SKIPPED_GUARDS,
     // This may be a drill. So a restore never writes to a restic repository, and chooses when to update client folders.
-    skipsAtEnd: [backUpPki, updateClientCredentials, endPauses],
+    skipsAtEnd: [backUpPki, updateClientCredentials, endProtections],
     extraCommonOptions: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: checkLocalFiles,
     requiredHosts: neededHosts,
@@ -136,7 +134,7 @@ export default runbook(
     if (restoresKeys(options)) return restoreKeys(run)
     if (!options.own.has('rehearse'))
       await remindToStartUnits(cluster.members, '“Restore under Patroni” in docs/patroni.md')
-    if (options.own.has('give-up')) return giveUp(run).then(() => remindOfReplicas(cluster))
+    if (options.own.has('give-up')) return giveUp(run).then(() => afterGiveUp(cluster))
 
     const remaining = await remainingAfterLoss(run)
     if (remaining.length) return endAfterLoss(run, remaining)
@@ -168,7 +166,7 @@ async function restore(run: RestoreRun) {
 async function resume(run: RestoreRun, marker: RestoreMarker) {
   const snapshot = await checkResume(run, marker)
   await prepareData(run, marker.newCluster, snapshot)
-  await switchData(run, marker, () => [cannotRestore(run), runningReplicas(run)])
+  await switchData(run, marker, () => [cannotRestore(run), clientsNotReady(run)])
 }
 
 /** Restores the snapshot next to each member's data. The old cluster keeps serving, so a bad snapshot does no harm. */
@@ -232,12 +230,11 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   const unfinished = await notYet('finished', members, marker.newCluster)
   const withLowerQuota = (await inspectMembers(notStarted)).filter(hasLowerQuota)
   const aside = await setAside(run, withOldData, { timestamp: marker.timestamp, kept: 'the snapshot' })
-  await knownClusters(run.cluster, { again: true })
-  const patroni = await patroniBefore(run)
+  const clients = await readClients(run)
 
   // 3. Stop all members. Those that are left out cannot be stopped, so HAProxy must not use them again.
   const oldServers = await removeOldServers(run, marker.newCluster)
-  await stopOldCluster(run, withOldData, marker, notReady)
+  await stopOldCluster(run, withOldData, marker, notReady, clients)
 
   // 4. Exchange the directories.
   await exchangeData(run, withOldData, marker, aside)
@@ -249,10 +246,9 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   // 6. Apply `access` first, because the old rights work until then. Its problem stops the run only at the end.
   const withoutAccess = await applyAccess(run, members, marker)
   await testNewCluster(run, members, marker)
-  await deleteElectionKeys(run, patroni.withoutReplicas)
-  const withoutPatroni = marker.mayBeDrill ? [] : await restartKnownClusters(run)
+  const notRestarted = await clients.restart(marker.mayBeDrill)
   await enableMembers(run, unfinished)
-  await endRestore(run, members, marker, patroni, [...withoutPatroni, withoutAccess, ...oldServers])
+  await endRestore(run, members, marker, clients, [...notRestarted, withoutAccess, ...oldServers])
 }
 
 async function stopOldCluster(
@@ -260,6 +256,7 @@ async function stopOldCluster(
   members: Host[],
   marker: RestoreMarker,
   notReady: () => Problems,
+  clients: Clients,
 ) {
   const { change } = run
   const options = {
@@ -276,7 +273,7 @@ async function stopOldCluster(
   const stop = (member: Host) => member.change(options)`${stopMember(member, 1)}`
 
   await change('Disable etcd and pause the backups', members, disable, QUICK)
-  await stopReplicas(run) // only of a Patroni with nodes in the inventory
+  await clients.beforeStop() // such as the replicas of a Patroni with nodes
   // At the same time: a member that runs without quorum accepts requests, and then fails them.
   await change('Stop all members', members, stop, QUICK)
 }

@@ -14,7 +14,7 @@ import backup from './08-backup.ts'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
 import { takeBackup } from './etcd/backup/save.ts'
 import { noRoomForBackup } from './etcd/backup/space.ts'
-import { updateClientCredentials } from './etcd/clients/update-folders.ts'
+import { updateClientCredentials } from './etcd/clients/credentials.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from './etcd/cluster/quota.ts'
 import {

@@ -22,8 +22,10 @@ import pki from './05-pki.ts'
 import tls, { installWrapperAndTest } from './06-tls.ts'
 import haproxy, { setUpLoadBalancers } from './07-haproxy.ts'
 import backup from './08-backup.ts'
-import { pauseBeforeStop } from './etcd/clients/patroni.ts'
-import { deliverNewEndpoints } from './etcd/clients/update-folders.ts'
+import { changeCredentials } from './etcd/clients/credentials.ts'
+import { foldersWithNodes } from './etcd/clients/nodes/delivery.ts'
+import { protectClients } from './etcd/clients/programs/index.ts'
+import { updateFolders } from './etcd/clients/update-folders.ts'
 import { remindToStartUnits } from './etcd/cluster/dependent-units.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { membersThatLeft, revokedLoadBalancers, whoLeft } from './etcd/cluster/former-members.ts'
@@ -197,7 +199,8 @@ export default runbook(
     await updatePeerUrls(run)
     if (joining.length) await takeLeadership(run, voting)
     await addMembers(run, joining)
-    if (voting.length) await deliverNewEndpoints(run)
+    const folders = voting.length ? foldersWithNodes(cluster) : []
+    await changeCredentials(run, { folders, issue: () => updateFolders(run, folders, { othersLeave: true }) })
     await removeMembers(run, voting, leaving, withClients, true)
     const moved = await hostsInMove(await inspect(cluster))
     await run.ensure('Remove the IDs of the old members', moved, () => [noFile(moveMarker)])
@@ -267,7 +270,7 @@ async function replaceMembers(run: Run, hosts: Host[]) {
       if (host === hosts[0]) await recheck(cluster, () => harmOfReplacement(run, hosts))
     })
     await emptyDataDirectory(run, host, marker, async () => {
-      await pauseBeforeStop(run, [host])
+      await protectClients(run, [host])
       await hasMajority()
       await drain(cluster, host)
       if (isOutsider(await inspectMember(host))) return
@@ -344,7 +347,7 @@ async function removeMember(run: Run, entry: ListedMember, leaving: Host[]) {
   await check('Check that the remaining members have quorum', cannotRemove(before))
 
   await change(`Remove ${nameOrId(entry)} from the cluster`, serving(before).slice(0, 1), async peer => {
-    if (await votes(await inspect(cluster), entry)) await pauseBeforeStop(run)
+    if (await votes(await inspect(cluster), entry)) await protectClients(run)
     const state = await inspect(cluster)
     await recheck(cluster, async () => [
       cannotRemove(state),

@@ -17,7 +17,7 @@ import { sh, withCleanup } from '../lib/steps/script.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { count, names } from '../lib/util/text.ts'
 import { awaitLocalClients, recordLocalClients, unverifiedClients } from './etcd/clients/local-clients.ts'
-import { endPauses } from './etcd/clients/pause.ts'
+import { endProtections } from './etcd/clients/programs/index.ts'
 import { dependentsOn } from './etcd/cluster/dependent-units.ts'
 import { inspectMember } from './etcd/cluster/state.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
@@ -34,7 +34,7 @@ import {
   clientOutage,
   hostDown,
   keptBack,
-  mayPausePatroni,
+  mayProtectClients,
   standbysOf,
   unfinishedPackageUpgrade,
 } from './tasks/18-reboot/checks.ts'
@@ -104,7 +104,7 @@ export default runbook(
       machine => returnToService(run, machine),
       { notes: [] },
     )
-    await endPauses(run)
+    await endProtections(run)
 
     const outdated = options.own.has('upgrade') ? await findUpgrades(run, machines) : []
     const isDue = (machine: Host) =>
@@ -122,7 +122,7 @@ export default runbook(
       if (outdated.includes(machine)) await upgrade(run, machine)
       if (await isDue(machine)) await reboot(run, machine)
       // A paused Patroni does not start its replica on this machine.
-      await endPauses(run)
+      await endProtections(run)
     }
 
     const marked = options.dryRun
@@ -170,7 +170,7 @@ async function checkAndAsk(run: Run<'upgrade'>, machines: Host[], outdated: Host
   if (members.length) await etcdService(run).diagnose?.()
 
   const outages = await allProblems(machines.map(clientOutage))
-  const harm = harmOfStop(run, machines.flatMap(hostsOn), { pauses: await mayPausePatroni(run, machines) })
+  const harm = harmOfStop(run, machines.flatMap(hostsOn), { pauses: await mayProtectClients(run, machines) })
   await run.checkRealRun('Check the effect on clients', harm, outages)
   await report(notice(`order: ${names(machines)}; one at a time, each verified before the next`))
   const effect = outages.length
@@ -241,7 +241,7 @@ async function whileOutOfService(run: Run<'upgrade'>, machine: Host, work: () =>
     await returnToService(run, machine, endDrain)
   }
   if (!member) return turn()
-  const pauses = await mayPausePatroni(run, [machine])
+  const pauses = await mayProtectClients(run, [machine])
   await whileOthersServe(run, member, turn, () => cannotReboot(run, machine), { pauses })
 }
 

@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { sync } from '../../../lib/resources/local-files.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
@@ -74,6 +74,16 @@ export const clientFolders = (cluster: ClusterSpec): ClientFolder[] => {
     }
   })
 }
+
+/** The paths of folders, relative to the inventory. */
+export const folderPaths = ({ inventory }: ClusterSpec, folders: ClientFolder[]): string[] =>
+  folders.map(({ path }) => relative(inventory.directory, path))
+
+export const folderNames = (cluster: ClusterSpec, folders: ClientFolder[]): string =>
+  listed(folderPaths(cluster, folders))
+
+/** The user that a client has while its own user gets a new password. No client can have a plus in its name. */
+export const secondUser = (user: string): string => `${user}+next`
 
 /** Leaves out unfinished folders, whose names start with a dot. */
 const foldersIn = (directory: string): string[] =>

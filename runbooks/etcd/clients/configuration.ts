@@ -4,7 +4,8 @@ import { template } from '../config/template.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
 import { type ClientFolder, describeAccess } from './access.ts'
-import { modeOf, tlsFiles, usualOwner } from './installed-files.ts'
+import { modeOf, tlsFiles } from './installed-files.ts'
+import { programOf } from './programs/index.ts'
 
 // The configuration files in a client's folder.
 
@@ -17,32 +18,19 @@ export const endpointsOf = ({ members, loadBalancers, virtualAddress, etcd, hapr
   }
 }
 
-/** The files of each program, in runbooks/templates/clients/<program>. The client's README includes the README there. */
-const PROGRAM_FILES = {
-  patroni: ['patroni.yml', 'autobase.yml', 'vip-manager.env'],
-  apisix: ['config.yaml'],
-  kubernetes: [
-    'kube-apiserver.flags',
-    'kube-apiserver.sed',
-    'apiserver.env',
-    'kubeadm.yaml',
-    'k0s.yaml',
-    'kubespray.yml',
-  ],
-}
-
 const clientValues = (cluster: ClusterSpec, folder: ClientFolder, password = '') => {
   const { user, access, program } = folder
-  const files = tlsFiles(folder)
+  const places = programOf(folder).places(folder)
+  const files = tlsFiles(folder, places)
   const { members, loadBalancers } = endpointsOf(cluster)
   return {
     cluster: cluster.name,
     user,
     program: program ?? '',
     files: files.map(file => ({ ...file, mode: modeOf(file).slice(1) })),
-    owner: usualOwner(folder),
+    owner: places.owner,
     paths: { ca: files[0].path, certificate: files[1].path, key: files[2].path },
-    // APISIX, and some versions of Patroni, do not start with a password while authentication is off.
+    // Some programs do not start with a password while authentication is off.
     password: cluster.authentication ? password : '',
     httpGateway: access.httpGateway === true,
     permissions: describeAccess(access),
@@ -65,7 +53,7 @@ export const configurationFiles = (
 ): Record<string, string> => {
   const { program } = folder
   const values = clientValues(cluster, folder, password)
-  const ofProgram = program ? PROGRAM_FILES[program].map(name => `${program}/${name}`) : []
+  const ofProgram = programOf(folder).templates.map(name => `${program}/${name}`)
   return Object.fromEntries(
     [...ofProgram, 'etcdctl.env', 'README.md'].map(path => [
       basename(path),

@@ -28,11 +28,14 @@ import { clientPair, type Pair } from '../pki/provided.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { type ClientFolder, clientFolders, usesGateway } from './access.ts'
 import { configurationFiles } from './configuration.ts'
-import { wrongNamespace } from './namespace.ts'
 import { newPassword, passwordOf } from './passwords.ts'
+import { programOf } from './programs/index.ts'
 
 /** A client's certificate and key in `pki.from`. Undefined if the runbooks issue client certificates. */
-const providedClientPair = (cluster: ClusterSpec, { user, access }: ClientFolder): Pair | undefined => {
+export const providedClientPair = (
+  cluster: ClusterSpec,
+  { user, access }: ClientFolder,
+): Pair | undefined => {
   if (!hasProvidedCertificates(cluster, 'client')) return
   const pair = clientPair(cluster, needOfClient(user))
   const { shown, certificates } = pair.file
@@ -114,9 +117,7 @@ export const hasOutdatedFile = (cluster: ClusterSpec, folder: ClientFolder): boo
 export const checkNamespaces = (run: Run, folders: ClientFolder[]): Promise<void> =>
   run.check(
     'Check the namespaces of the client folders',
-    folders
-      .filter(({ access }) => access.patroni ?? access.apisix)
-      .map(folder => wrongNamespace(run, folder)),
+    folders.flatMap(folder => programOf(folder).wrongFolder?.(run, folder) ?? []),
   )
 
 /** A step for each folder that must be created, renewed or repaired. */
@@ -133,7 +134,7 @@ export const ensureClientFolders = async (run: Run, folders: ClientFolder[]) => 
 
 const writeFolder = async (run: Run, { folder, ...change }: FolderChange) => {
   const { cluster, losses, changeLocally } = run
-  const problem = await wrongNamespace(run, folder)
+  const problem = await programOf(folder).wrongFolder?.(run, folder)
   if (problem) throw problem
   const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
   await losses.confirm([

@@ -45,3 +45,11 @@ connected_programs() { # PORT...: prints the known programs that have stayed up,
   done
   return 0
 }
+
+runs_service() { # PATTERN: whether an argument of a process matches. The programs of local users do not count
+  # shellcheck disable=SC2013 # these paths have no spaces
+  for found in $(grep -lsz "$1" /proc/[0-9]*/cmdline); do
+    is_of_login "${found%/*}" || return 0
+  done
+  return 1
+}

@@ -50,8 +50,8 @@ const uploadPassword = (folder: ClientFolder): Script =>
   })
 
 /** Creates a user with the password from its folder. */
-export const addUser = (folder: ClientFolder): Script =>
-  sh`etcdctl user add ${folder.user} --interactive=false <"$SESSION"/${uploadPassword(folder)}`
+export const addUser = (folder: ClientFolder, user = folder.user): Script =>
+  sh`etcdctl user add ${user} --interactive=false <"$SESSION"/${uploadPassword(folder)}`
 
 /** Creates an existing user again: `etcdctl user passwd` has no effect on a user without a password. */
 export const resetPassword = (folder: ClientFolder): Script => sh`
@@ -71,8 +71,8 @@ const accepts = async (member: Host, user: string, password?: Secret): Promise<b
   password !== undefined && /^\s*$|permission denied/.test(await loginError(member, user, password))
 
 /** Whether etcd accepts the password of the folder. Ask only while authentication is on. */
-export const acceptsPassword = (member: Host, folder: ClientFolder) =>
-  accepts(member, folder.user, passwordOf(folder))
+export const acceptsPassword = (member: Host, folder: ClientFolder, user = folder.user) =>
+  accepts(member, user, passwordOf(folder))
 
 /** Those of `items` whose login passes `test`. */
 const filterByLogin = async <Item>(member: Host, items: Item[], test: (item: Item) => Promise<boolean>) => {

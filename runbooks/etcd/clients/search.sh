@@ -62,16 +62,3 @@ client_keys() { # NAMESPACES ETCDCTL...: takes one namespace per line; the last 
     "$@" get --keys-only --limit=1 --prefix /apisix/ && current_keys "$@" && echo complete || echo incomplete
   } 2>&1 | program_keys
 }
-
-# A client also chooses its values. So this stops after 15 seconds or 8 MB, and cuts each line at 200 kB.
-patroni_values() { # PREFIXES ETCDCTL...: prints two lines of JSON for each line of PREFIXES: config and members
-  prefixes=$1
-  shift
-  read -r began _ </proc/uptime
-  printf '%s\n' "$prefixes" | while IFS= read -r prefix; do
-    read -r now _ </proc/uptime
-    [ $((${now%.*} - ${began%.*})) -lt 15 ] || break
-    printf '%s\n' "$("$@" get "${prefix}config" -w json </dev/null 2>&1 | head -c 200000 | tail -n 1)" \
-      "$("$@" get --prefix "${prefix}members/" --limit=100 -w json </dev/null 2>&1 | head -c 200000 | tail -n 1)"
-  done | head -c 8000000
-}

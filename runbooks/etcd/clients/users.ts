@@ -14,7 +14,7 @@ import { localRecord, validClientCertificates } from '../pki/local-record.ts'
 import { ADMIN_USER } from '../pki/profiles.ts'
 import { usedPairs } from '../pki/provided.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
-import { clientNames, type Permission } from './access.ts'
+import { clientNames, type Permission, secondUser } from './access.ts'
 import type { UsersAndRoles } from './rights.ts'
 
 // etcd uses the common name of a client certificate as the user name (etcd docs, "Role-based access control").
@@ -44,6 +44,10 @@ export const readUsersAndRoles = (member: Host, also: string[] = []): Promise<Us
     const parts = await inParts(member.cluster, ['read', 'users'], names, list, USERS_IN_SCRIPT)
     return parseUsersAndRoles(parts.flat())
   })
+
+/** Unlike `readUsersAndRoles`, it needs no request for each client. */
+export const hasUser = async (member: Host, name: string): Promise<boolean> =>
+  parseUsersAndRoles(await listUsersAndRoles(member, [name])).users.has(name)
 
 const listUsersAndRoles = async (member: Host, names: string[]): Promise<string[]> => {
   const lines = linesOf(await member.output(sh`users_and_roles ${names}`))
@@ -86,7 +90,8 @@ export const unlistedUsers = async (member: Host): Promise<string[]> => {
     onAll(reachable(cluster.members), adminUsers),
     readUsersAndRoles(member),
   ])
-  const owned = new Set([...admins.flat(), ...clientNames(cluster), ...cluster.unmanagedUsers])
+  const clients = clientNames(cluster)
+  const owned = new Set([...admins.flat(), ...clients, ...clients.map(secondUser), ...cluster.unmanagedUsers])
   return [...users.keys()].filter(name => !owned.has(name))
 }
 

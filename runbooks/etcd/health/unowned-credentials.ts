@@ -10,6 +10,7 @@ import {
 } from '../../../lib/errors/problem.ts'
 import { type Cluster, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { listedFew, names } from '../../../lib/util/text.ts'
+import { clientNames, secondUser } from '../clients/access.ts'
 import { installedNames, refusalForUserName } from '../clients/host-users.ts'
 import { withUnknownPassword } from '../clients/passwords.ts'
 import { restoredAccess } from '../clients/restored.ts'
@@ -207,6 +208,15 @@ const readUsers = async (state: ClusterState) => {
       ['if your inventory is current, take them away:', CLIENT_ACCESS],
     )
   })
+  const unfinished = clientNames(state).filter(name => found.users.has(secondUser(name)))
+  if (unfinished.length)
+    excess.push(
+      problem(
+        'excess-rights',
+        `The password change of ${listedFew(unfinished)} is not finished`,
+        CLIENT_ACCESS,
+      ),
+    )
   const named = await refusalForUserName(installed, [...found.users.keys()])
   const hostIsUser =
     named && problem('host-is-user', `${named.message}: ${named.details.because}`, named.details.next)

@@ -156,3 +156,5 @@ export const leftMarker = `${stateDirectory}/left`
 export const restoredAccessMarker = `${stateDirectory}/restored-access`
 /** The IDs of the members that the cluster had before 16-move. */
 export const moveMarker = `${stateDirectory}/move`
+/** The nodes that have got the credentials of each client. */
+export const nodeRecord = `${stateDirectory}/client-nodes`

@@ -3,7 +3,7 @@ import { except, type Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
 import { brokenClients } from '../clients/local-clients.ts'
-import { demotionRisk } from '../clients/patroni.ts'
+import { askPrograms } from '../clients/programs/index.ts'
 import { dependentUnits } from '../cluster/dependent-units.ts'
 import { harmfulSettings } from '../cluster/harmful-settings.ts'
 import { inspect, inspectMembers } from '../cluster/state.ts'
@@ -16,7 +16,7 @@ type Stop = {
   purpose?: 'restart' | 'rollback' | 'removal' | 'repair'
   /** Accepts a demotion of PostgreSQL. The default is --allow-downtime. */
   allowDowntime?: boolean
-  /** False if the caller does not call `pauseBeforeStop`. */
+  /** False if the caller does not call `protectClients`. */
   pauses?: boolean
   /** The serving members that stop, if the inventory does not list them. `hosts` then has those that ssh reaches. */
   unlisted?: { name: string }[]
@@ -49,6 +49,7 @@ export async function harmOfStop(
   const up = members.filter(({ name, status }) =>
     unlisted ? unlisted.some(one => one.name === name) : status,
   )
+  const state = await inspect(cluster)
   const isPlanned = purpose !== 'removal' && up.length === members.length
   return allProblems([
     // --allow-downtime does not lift this refusal, because the repair stops nothing.
@@ -58,7 +59,9 @@ export async function harmOfStop(
     isPlanned && brokenClients(cluster, purpose === 'rollback' ? hosts.slice(0, 1) : hosts).map(asRefusal),
     isPlanned && up.map(harmfulSettings),
     (unlisted ?? up).length > 0 &&
-      demotionRisk(await inspect(cluster), allowDowntime, { stopping: unlisted ? undefined : up, pauses }),
+      askPrograms(({ stopRisk }) =>
+        stopRisk?.(state, { allowDowntime, stopping: unlisted ? undefined : up, pauses }),
+      ),
   ])
 }
 

@@ -6,14 +6,15 @@ import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
 import { backUpPki } from '../../etcd/backup/restic/pki.ts'
-import { type ClientFolder, clientFolders, hasNodes } from '../../etcd/clients/access.ts'
+import { type ClientFolder, clientFolders, folderNames, hasNodes } from '../../etcd/clients/access.ts'
+import { changeCredentials } from '../../etcd/clients/credentials.ts'
 import { connectedClients } from '../../etcd/clients/endpoints.ts'
 import { checkNamespaces } from '../../etcd/clients/folder.ts'
 import { readNodes } from '../../etcd/clients/nodes/delivery.ts'
-import { requireCurrentNodes, sourceAddresses } from '../../etcd/clients/nodes/ready.ts'
+import { sourceAddresses } from '../../etcd/clients/nodes/ready.ts'
 import { withRejectedPassword } from '../../etcd/clients/passwords.ts'
-import { SEE_RESTART } from '../../etcd/clients/patroni.ts'
-import { deliverFolders, folderNames, updateFolders } from '../../etcd/clients/update-folders.ts'
+import { howToRestart } from '../../etcd/clients/programs/index.ts'
+import { updateFolders } from '../../etcd/clients/update-folders.ts'
 import { isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
@@ -97,7 +98,7 @@ async function notHandedOut(cluster: Cluster): Promise<Problem | false> {
         'if a client is not under access, list it there. Then run the same command again.',
         folders.length > 0 &&
           `Hand out ${listedFew(folders.map(folder => folderNames(cluster, [folder])))}, as each README.md shows, and restart the clients.`,
-        folders.some(({ program }) => program === 'patroni') && `For Patroni, ${SEE_RESTART}.`,
+        howToRestart(folders),
         'When every client uses its folder:',
         runbookCommand('12-rotate-certificates', '--finish', '--clients-updated'),
       ],
@@ -117,19 +118,17 @@ async function writeFolders(run: Run, folders: ClientFolder[]) {
     })
 }
 
-async function deliverNewCa(run: Run) {
-  await deliverFolders(run)
-  await requireCurrentNodes(run, 'Check that the nodes of the clients trust the new CA', state)
-}
-
 /** For your own new CA. Its guide prepares the clients without nodes in an earlier step. */
 export async function giveNodesNewCa(run: Run) {
   const folders = clientFolders(run.cluster).filter(hasNodes)
   if (!folders.length || waitsForClients(run.cluster)) return
   if (!isAboutCertificates(run) && run.name !== '12-rotate-certificates') return
   if (!(await hostsWhere(serving(await inspect(run.cluster)), cutsOffClients)).length) return
-  await writeFolders(run, folders)
-  await deliverNewCa(run)
+  await changeCredentials(run, {
+    folders,
+    issue: () => writeFolders(run, folders),
+    end: { waitsFor: 'all', state },
+  })
 }
 
 /** @throws Problem exit 5 while a member `keepsServerCertificate` */
@@ -150,11 +149,13 @@ export async function prepareClientsForNewCa(run: Run, clientsUpdated: boolean) 
   const isWritten = folders.every(
     one => hasNodes(one) || textOf(join(one.path, 'ca.crt'))?.includes(certificate),
   )
-  await writeFolders(run, folders)
-  // The clients can take days, and the members already trust the new CAs.
-  await backUpPki(run)
-  await checkRealRun('Check that etcd has the users of the folders', loginsNotSet(cluster))
-  await deliverNewCa(run)
+  const issue = async () => {
+    await writeFolders(run, folders)
+    // The clients can take days, and the members already trust the new CAs.
+    await backUpPki(run)
+    await checkRealRun('Check that etcd has the users of the folders', loginsNotSet(cluster))
+  }
+  await changeCredentials(run, { folders, issue, end: { waitsFor: 'all', state } })
   await checkRealRun(
     'Check that no other client needs the new CA',
     !(clientsUpdated && isWritten) && notHandedOut(cluster),

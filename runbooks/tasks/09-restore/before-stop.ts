@@ -5,10 +5,10 @@ import { reportDiagnosis } from '../../etcd/health/members.ts'
 import { checkCapacity } from './capacity.ts'
 import { cannotRestore, cannotResume, outdatedPreparation } from './checks.ts'
 import { chooseSnapshot, fetchedSnapshot, findSnapshot } from './choose-snapshot.ts'
+import { clientsNotReady, confirmRestore } from './clients.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './from-survivor.ts'
 import { confirmResume } from './new-cluster.ts'
 import { includedMembers, type RestoreRun, validateOptions } from './options.ts'
-import { confirmRestore, runningReplicas } from './patroni.ts'
 import { restoreQuestion, showComparison } from './preview.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './progress.ts'
 import { admitNewMachines, prepareSetUp, setUpNewMachines } from './set-up.ts'
@@ -57,7 +57,7 @@ export async function confirmSwitch(run: RestoreRun, marker: RestoreMarker, snap
     cannotRestore(run),
     versionMismatch(run, snapshot),
     outdatedPreparation(run, marker.newCluster),
-    runningReplicas(run),
+    clientsNotReady(run),
     options.own.has('from-survivor') && uncopiedSurvivors(run),
   ]
   if (!options.dryRun) await check('Check that the members are still ready', notReady())

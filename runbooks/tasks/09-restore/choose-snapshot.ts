@@ -34,6 +34,7 @@ import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { backupDirectory } from '../../etcd/inventory/paths.ts'
 import { endsAuth } from './access.ts'
 import { checkCapacity } from './capacity.ts'
+import { confirmRestore } from './clients.ts'
 import type { RestoreRun } from './options.ts'
 import {
   includedMembers,
@@ -43,7 +44,6 @@ import {
   usesScratchEtcd,
   wantsLatest,
 } from './options.ts'
-import { confirmRestore } from './patroni.ts'
 import { restoreQuestion } from './preview.ts'
 import { snapshotCopy, staging, suspectCopy } from './staging.ts'
 

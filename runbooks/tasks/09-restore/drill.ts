@@ -1,8 +1,8 @@
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { PROGRAMS } from '../../etcd/clients/programs/index.ts'
 import { backupTimer } from '../../etcd/inventory/paths.ts'
-import { knownClusters } from './last-primary.ts'
 import type { RestoreRun } from './options.ts'
 
 /**
@@ -17,8 +17,7 @@ export async function mayBeDrill({ cluster, options }: RestoreRun, { manifest }:
   const others = (await allBackups(cluster)).map(backup => backup.manifest)
   const ofCluster = [manifest, ...others.filter(({ clusterId }) => clusterId === manifest?.clusterId)]
   if (cluster.members.some(({ address }) => ofCluster.some(one => one?.address === address))) return false
-  // In a drill, the nodes of Patroni still reach their own etcd.
-  return !(await knownClusters(cluster)).length
+  return !(await Promise.all(PROGRAMS.map(({ restore }) => restore?.usesCluster(cluster)))).includes(true)
 }
 
 export const AFTER_DRILL =

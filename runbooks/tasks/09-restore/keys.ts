@@ -7,6 +7,7 @@ import { bytes, count, linesOf } from '../../../lib/util/text.ts'
 import { describeOrigin, LIST_BACKUPS, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
+import { PROGRAMS } from '../../etcd/clients/programs/index.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { keysPerPage, MAX_REQUEST, slowCount } from '../../etcd/cluster/large-reads.ts'
 import { clientUrl } from '../../etcd/cluster/member-list.ts'
@@ -35,7 +36,6 @@ import {
   searchHistory,
 } from './history.ts'
 import { namedDatabase, prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
-import { ELECTION_PATTERNS } from './patroni.ts'
 
 /** etcd's default for max-txn-ops. */
 const MAX_OPERATIONS = 128
@@ -178,7 +178,7 @@ async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision
     [host],
     () =>
       host.change(scratchWork(cluster))`
-      compare_keys ${directory} ${url} ${revision ?? 'backup'} ${limits} ${actionsOf(run).changed} ${ELECTION_PATTERNS} ${ranges}`.catch(
+      compare_keys ${directory} ${url} ${revision ?? 'backup'} ${limits} ${actionsOf(run).changed} ${PROGRAMS.flatMap(({ restore }) => restore?.skippedKeys ?? []).join(' ')} ${ranges}`.catch(
         explainLongKeys,
       ),
     scratchWork(cluster),

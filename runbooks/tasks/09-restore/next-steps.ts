@@ -1,13 +1,15 @@
 import { listOption, notice, Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
+import { clientFolders, hasNodes, usesGateway } from '../../etcd/clients/access.ts'
+import { updateClientCredentials } from '../../etcd/clients/credentials.ts'
 import { undelivered } from '../../etcd/clients/nodes/deliver.ts'
-import { updateClientCredentials } from '../../etcd/clients/update-folders.ts'
+import { programOf } from '../../etcd/clients/programs/index.ts'
+import { existingFolders } from '../../etcd/clients/update-folders.ts'
 import { mustStayOff } from '../../etcd/health/left-out.ts'
+import type { Clients } from './clients.ts'
 import { AFTER_DRILL } from './drill.ts'
 import type { RestoreRun } from './options.ts'
-import { type PatroniBefore, restartPatroni } from './patroni.ts'
 import type { RestoreMarker } from './progress.ts'
 
 /**
@@ -18,12 +20,12 @@ export async function endRestore(
   run: RestoreRun,
   members: Host[],
   { mayBeDrill }: RestoreMarker,
-  patroni: PatroniBefore,
+  clients: Clients,
   undone: (Problem | undefined)[],
 ) {
   const problems = undone.filter(problem => problem !== undefined)
   if (run.options.dryRun) return mayBeDrill ? run.suggest([]) : updateOtherClients(run)
-  const steps = mayBeDrill ? AFTER_DRILL : await stepsForClients(run, members, patroni, problems)
+  const steps = mayBeDrill ? AFTER_DRILL : await stepsForClients(run, members, clients, problems)
   const ofNodes = undelivered(run.cluster)
   const all = [...problems, ...(ofNodes ? [ofNodes] : [])]
   if (!all[0]) return run.suggest(steps)
@@ -38,40 +40,37 @@ export async function endRestore(
   })
 }
 
-/** Patroni has its own order. */
+/** A client keeps its token and its cache from before the restore, so each unit restarts. Some programs have their own order. */
 const updateOtherClients = (run: RestoreRun) =>
-  updateClientCredentials(run, folder => folder.program !== 'patroni')
+  updateClientCredentials(run, {
+    folders: existingFolders(run.cluster).filter(folder => !hasNodes(folder) || !programOf(folder).restore),
+    restarted: ({ access }) => access.unit !== undefined,
+  })
 
-async function stepsForClients(
-  run: RestoreRun,
-  members: Host[],
-  patroni: PatroniBefore,
-  problems: Problem[],
-) {
+async function stepsForClients(run: RestoreRun, members: Host[], clients: Clients, problems: Problem[]) {
   const { cluster, options, report } = run
   const absent = options.own.list('without')
   const limit = absent.length > 0 && listOption('--limit', members)
-  const { isUsed, steps } = await restartPatroni(members[0]!, patroni, options.own.has('set-up'))
+  const { warnings, steps } = await clients.byHand(members[0]!)
   // A run that fails after this point prints no `Next:`.
-  await report(
-    isUsed && warning('Patroni needs a restart: see “Restore under Patroni” in docs/patroni.md'),
-    clientsToRestart(cluster),
-  )
+  await report(warnings, clientsToRestart(cluster))
   await updateOtherClients(run)
   return [
     absent.length > 0 && mustStayOff(absent),
     problems.map(({ details }) => details.next),
     // The load balancers and the backups do not know new machines yet.
     options.own.has('set-up') && !absent.length && cluster.restoredPhase !== 'plain' && runbookCommand('all'),
-    !isUsed && [runbookCommand('status'), runbookCommand('08-backup', '--now', limit)],
+    !warnings.length && [runbookCommand('status'), runbookCommand('08-backup', '--now', limit)],
     steps,
   ]
 }
 
-/** etcd does not answer a request with a token from before the restore. Patroni has its own steps. */
+/** etcd does not answer a request with a token from before the restore. */
 function clientsToRestart(cluster: Cluster) {
   const withPassword = clientFolders(cluster)
-    .filter(({ access, program }) => cluster.authentication && usesGateway(access) && program !== 'patroni')
+    .filter(
+      one => cluster.authentication && usesGateway(one.access) && !one.access.unit && !programOf(one).restore,
+    )
     .map(({ user }) => user)
   return [
     withPassword.length > 0 &&

@@ -1,16 +1,15 @@
 import type { X509Certificate } from 'node:crypto'
 import { join, relative } from 'node:path'
-import { type Advice, notice, Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { type Advice, notice, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Cluster, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, names } from '../../../lib/util/text.ts'
+import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
+import { changeCredentials } from '../../etcd/clients/credentials.ts'
 import { clientsOf } from '../../etcd/clients/endpoints.ts'
-import { undelivered } from '../../etcd/clients/nodes/deliver.ts'
 import { foldersWithNodes, readNodes } from '../../etcd/clients/nodes/delivery.ts'
 import { notCurrent, sourceAddresses } from '../../etcd/clients/nodes/ready.ts'
-import { SEE_RESTART } from '../../etcd/clients/patroni.ts'
-import { listedNamespaces } from '../../etcd/clients/search.ts'
-import { deliverFolders, updateFolders } from '../../etcd/clients/update-folders.ts'
+import { howToRestart } from '../../etcd/clients/programs/index.ts'
 import { type ClusterSpec, hostsOf } from '../../etcd/inventory/cluster.ts'
 import { type CaKind, caPaths } from '../../etcd/pki/ca.ts'
 import { isFinishing, isRotating, managedCas, oldCas } from '../../etcd/pki/ca-lifecycle.ts'
@@ -48,6 +47,14 @@ export async function clientsOfCas(cluster: Cluster, cas: X509Certificate[]): Pr
   return [...issued, ...connected]
 }
 
+/** Like `clientsOfCas`, without the clients that runs deliver to. */
+export async function withoutNodes(cluster: Cluster, cas: X509Certificate[]): Promise<Client[]> {
+  const clients = await clientsOfCas(cluster, cas)
+  const nodes = clients.length ? await readNodes(cluster) : []
+  const names = [...nodes.map(({ folder }) => folder.user), ...(await sourceAddresses(nodes))]
+  return clients.filter(({ name }) => !names.includes(name))
+}
+
 /** Like `clientsOfCas`, without the clients whose nodes show that they use the current folder. */
 export async function notUpdated(cluster: Cluster, cas: X509Certificate[]): Promise<Client[]> {
   const clients = await clientsOfCas(cluster, cas)
@@ -62,17 +69,10 @@ export async function notUpdated(cluster: Cluster, cas: X509Certificate[]): Prom
 }
 
 /** --clients-updated stands in only for a node that is down. @throws Problem if another node still needs the old CA */
-export async function updateNodes(run: Run) {
-  const folders = foldersWithNodes(run.cluster)
-  if (!folders.length) return
-  if (await updateFolders(run, folders)) await deliverFolders(run)
-  const nodes = (await readNodes(run.cluster)).filter(({ node }) => !node.unreachable)
-  const problem = nodes.some(notCurrent) && (undelivered(run.cluster) ?? nodes.map(notCurrent).find(Boolean))
+export async function updateNodes(run: Run, clientsUpdated: boolean) {
   const state = 'the old client CA is still trusted, so every client keeps working'
-  await run.checkRealRun(
-    'Check that no node needs the old CA',
-    problem && new Problem(problem.exit, problem.message, { ...problem.details, state }),
-  )
+  const end = { waitsFor: clientsUpdated ? 'reachable' : 'all', state } as const
+  await changeCredentials(run, { folders: foldersWithNodes(run.cluster), end })
 }
 
 /** Members cannot detect which CA a client has loaded, so the operator must confirm the restarts. */
@@ -80,19 +80,12 @@ export async function clientsNotUpdated(cluster: Cluster, requested: CaKind[]) {
   const startsRotation = requested.includes('client') && !isFinishing(cluster, 'client')
   if (!startsRotation && !isRotating(cluster, 'client')) return
   const old = oldCas(cluster, 'client')
-  const clients = await (old.length
-    ? notUpdated(cluster, old)
-    : clientsOfCas(cluster, managedCas(cluster, 'client')))
+  const clients = await withoutNodes(cluster, old.length ? old : managedCas(cluster, 'client'))
   if (!clients.length) return
-  const ofNode = (old.length ? await readNodes(cluster) : []).map(notCurrent).find(Boolean)
   const rotate = runbookCommand('12-rotate-certificates', '--ca', !requested.includes('peer') && 'client')
   return refused(`Removing the old client CA may cut off ${clientNames(clients)}`, {
-    because: ofNode
-      ? ofNode.message
-      : 'each client needs new files and a restart. kube-apiserver reads its CA file only at startup',
-    next: old.length
-      ? [ofNode?.details.next, howToUpdateClients(cluster)]
-      : ['Add the new CA first. Clients keep working:', rotate],
+    because: 'each client needs new files and a restart. kube-apiserver reads its CA file only at startup',
+    next: old.length ? howToUpdateClients(cluster) : ['Add the new CA first. Clients keep working:', rotate],
   })
 }
 
@@ -120,7 +113,7 @@ function howToUpdateClients(cluster: ClusterSpec): Advice {
   const caFile = relative(cluster.inventory.directory, caPaths(cluster, 'client').certificate)
   return [
     `Give each client its updated folder, or a new certificate and ${caFile}.`,
-    listedNamespaces(cluster).length > 0 && `If Patroni's files get new paths, ${SEE_RESTART}.`,
+    howToRestart(clientFolders(cluster).filter(folder => !hasNodes(folder))),
     'Restart each client that reads its CA file only at startup, such as kube-apiserver (docs/clients.md). Then:',
     runbookCommand('12-rotate-certificates', '--finish', '--clients-updated'),
   ]

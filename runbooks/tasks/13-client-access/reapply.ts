@@ -106,7 +106,9 @@ async function mustStayOff(member: Host, hadAuth?: boolean) {
   ])
   // 13-client-access creates the users before the switch. So if they exist, the switch was postponed or undone.
   const wasPostponed = clientNames(cluster).some(name => users.has(name))
-  const unready = clients.filter(({ program, folder }) => wasPostponed || !folder || program === 'kubernetes')
+  const unready = clients.filter(
+    ({ folders }) => wasPostponed || !folders.some(({ access }) => usesGateway(access)),
+  )
   if (!unready.length && !withoutUser.length && !unread) return
   const atRisk = describeClients(unready) || listedFew(withoutUser.map(({ path }) => path)) || 'a client'
   return obstacle(

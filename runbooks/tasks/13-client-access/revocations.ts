@@ -1,10 +1,26 @@
-import { NO_CHANGE, paste, refused } from '../../../lib/errors/problem.ts'
+import {
+  NO_CHANGE,
+  Problem,
+  paste,
+  refused,
+  runbookCommand,
+  unlessInterrupted,
+} from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
-import { certificatesOf, clientFolders, moveToRevoked, removedClients } from '../../etcd/clients/access.ts'
+import {
+  type ClientFolder,
+  certificatesOf,
+  clientFolders,
+  hasNodes,
+  moveToRevoked,
+  recordedClients,
+  removedClients,
+} from '../../etcd/clients/access.ts'
+import { changeCredentials, endCredentials } from '../../etcd/clients/credentials.ts'
 import { MOST_USERS } from '../../etcd/clients/users.ts'
-import { inspect } from '../../etcd/cluster/state.ts'
+import { inspect, serving } from '../../etcd/cluster/state.ts'
 import {
   isRevocable,
   type UnownedCertificate,
@@ -14,16 +30,20 @@ import { ownersOf } from '../../etcd/health/unowned-credentials.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { asRetired, type Recorded, retire, revokedLocally } from '../../etcd/pki/local-record.ts'
+import { revokedOnAnyMember } from '../../etcd/pki/revocation.ts'
 import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
+import { revoke } from '../../etcd/service/revoke.ts'
+import { retireRemovedNodes } from './removed-nodes.ts'
 
 /**
  * Asks, and then marks certificates as revoked in the PKI directory. So a killed run resumes without a question.
- * Returns the entries that a dry run has not written there.
+ * `planned` has the entries that a dry run has not written there. `withoutNode` has the clients that have lost a node.
  */
-export async function retireCertificates(run: Run<'revoke-unlisted'>): Promise<Recorded[]> {
+export async function retireCertificates(run: Run<'revoke-unlisted'>) {
   const { cluster, options, agree, changeLocally } = run
   const unowned = await unownedCertificates(await inspect(cluster))
   const removed = await retireRemovedClients(run, unowned)
+  const ofNodes = await retireRemovedNodes(run)
 
   const earlier = unowned.filter(one => one.isEarlier && isRevocable(one))
   if (earlier.length) {
@@ -49,8 +69,55 @@ export async function retireCertificates(run: Run<'revoke-unlisted'>): Promise<R
     )
     await changeLocally(`Revoke the certificates of the old ${ownersOf(short)}`, () => retire(cluster, short))
   }
-  return options.dryRun ? [...certificatesOf(cluster, removed), ...earlier, ...short].map(asRetired) : []
+  const all = [...certificatesOf(cluster, removed), ...ofNodes, ...earlier, ...short]
+  return { planned: options.dryRun ? all.map(asRetired) : [], withoutNode: ofNodes.map(({ name }) => name) }
 }
+
+/**
+ * Gives the members the revocations of the PKI directory. A client with nodes gets its new certificate first, except with --now.
+ * `issue` writes the folders of such clients. Returns their names.
+ */
+export async function revokeCertificates(
+  run: Run<'now'>,
+  planned: Recorded[],
+  issue: (folders: ClientFolder[]) => Promise<void>,
+): Promise<string[]> {
+  const { cluster, options } = run
+  const serials = [...revokedLocally(cluster), ...planned.map(({ serial }) => serial)]
+  const due = new Set(serials).difference(new Set(await revokedOnAnyMember(cluster)))
+  const ofClients = due.size ? recordedClients(cluster).filter(({ serial }) => due.has(serial)) : []
+  const folders = clientFolders(cluster).filter(
+    one => hasNodes(one) && ofClients.some(({ name }) => name === one.user),
+  )
+  const users = folders.map(({ user }) => user)
+  const revokeAll = () => revoke(run, 'Update the certificate revocation list', serials)
+  if (!folders.length || options.own.has('now') || !serving(await inspect(cluster)).length) {
+    await endCredentials(run, folders, true, revokeAll)
+    return users
+  }
+
+  // No delivery delays the other revocations.
+  const waiting = new Set(ofClients.flatMap(({ name, serial }) => (users.includes(name) ? serial : [])))
+  if (due.size > waiting.size)
+    await revoke(
+      run,
+      'Revoke the certificates of the others',
+      serials.filter(serial => !waiting.has(serial)),
+    )
+  await changeCredentials(run, {
+    folders,
+    issue: () => issue(folders).catch(error => Promise.reject(notFinished(unlessInterrupted(error), users))),
+    end: { waitsFor: 'none', work: revokeAll },
+  })
+  return users
+}
+
+const notFinished = ({ exit, message, details }: Problem, users: string[]) =>
+  new Problem(exit, message, {
+    ...details,
+    state: `the revocation of ${listedFew(users)} is not finished: the members still accept the old certificates`,
+    next: [details.next, 'To revoke them without a delivery:', runbookCommand('13-client-access', '--now')],
+  })
 
 async function retireRemovedClients(run: Run, unowned: UnownedCertificate[]): Promise<string[]> {
   const { cluster, check, changeLocally } = run

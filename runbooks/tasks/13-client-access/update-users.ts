@@ -2,26 +2,27 @@ import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { type ClientFolder, clientFolders, hasNodes, usesGateway } from '../../etcd/clients/access.ts'
+import { endCredentials } from '../../etcd/clients/credentials.ts'
 import {
   formerPassword,
   hasChangedPassword,
   passwordWouldBeLogged,
   withRejectedPassword,
 } from '../../etcd/clients/passwords.ts'
-import { deliverFolders } from '../../etcd/clients/update-folders.ts'
 import { fitsCommandLine, isAuthEnabled } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
-import { endWatches } from '../../etcd/service/revoke.ts'
+import { endWatches, markOpenWatches } from '../../etcd/service/revoke.ts'
 import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
-import { needsPassword, wouldDemote } from './lockout.ts'
+import { deleteSecondUsers } from './change-passwords.ts'
+import { harmOfLockout, needsPassword } from './lockout.ts'
 import { confirmLosses, lossesOf } from './losses.ts'
-import { pauseUntilDelivery, tryToPause } from './pause.ts'
 import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
 
 // The steps that change users and roles. Their commands are in user-resources.ts.
 
 /** A dry run has not revoked the removed clients, but shows the deletion of their users. */
-const planned = ({ options }: Run, removed: string[]) => (options.dryRun ? removed : [])
+const planned = ({ cluster, options }: Run, agreed: string[]) =>
+  options.dryRun ? agreed.filter(name => !cluster.access?.[name]) : []
 
 /** These users go before the revocation list changes. So the clients reconnect only once. */
 export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[]) {
@@ -32,8 +33,10 @@ export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[])
   const users = await deletedUsers(member, [...planned(run, agreed), ...unlisted.filter(fitsCommandLine)])
   // A failed read must not delay the revocation. The update of the other users repeats the read.
   const losses = await lossesOf(member, users).catch(() => [])
-  await confirmLosses(run, member, losses, agreed)
-  if (losses.length) await run.ensure('Delete users', [member], () => users)
+  if (!losses.length) return
+  await confirmLosses(run, losses, agreed)
+  await markOpenWatches(run, member)
+  await run.ensure('Delete users', [member], () => users)
 }
 
 /** For a cluster without users. */
@@ -43,12 +46,19 @@ export async function createUsers({ check, ensure }: Run, member: Host, folders:
   await ensure('Create users and roles', [member], host => allUsers(host, [], folders))
 }
 
-/** After a restore, the passwords in the folders are newer than those in etcd: an old pki/ was refused. */
+type Update = {
+  /** The passwords in the folders are newer than those in etcd: an old pki/ was refused. */
+  isRestored: boolean
+  /** The clients that the inventory lacks, or that have lost a node. The operator has agreed to their losses. */
+  agreed: string[]
+}
+
+/** Returns the clients with nodes that still need their new password: see `changePasswords`. */
 export async function updateUsers(
-  run: Run<'clients-updated' | 'revoke-unlisted'>,
+  run: Run<'clients-updated' | 'revoke-unlisted' | 'now'>,
   member: Host,
-  { isRestored, agreed }: { isRestored: boolean; agreed: string[] },
-) {
+  { isRestored, agreed }: Update,
+): Promise<ClientFolder[]> {
   const { cluster, options, check, ensure, report } = run
   // While authentication is off, users and roles give no access.
   const hasAuth = (await isAuthEnabled(member)) !== false
@@ -59,34 +69,42 @@ export async function updateUsers(
     await check('Check that sudo logs no password', passwordWouldBeLogged(member))
   const rejected = isRestored ? undefined : await withRejectedPassword(member)
   const replaced = withPassword.filter(({ user }) => rejected?.has(user))
+  const isAsked = (folder: ClientFolder) =>
+    hasNodes(folder) && (!run.isIncluded || agreed.includes(folder.user))
   if (!isRestored && !options.own.has('clients-updated'))
     await check(
       'Check that no password is replaced',
       withPassword.map(
-        folder =>
-          rejected?.has(folder.user) && (run.isIncluded || !hasNodes(folder)) && wouldReplacePassword(folder),
+        folder => replaced.includes(folder) && !isAsked(folder) && wouldReplacePassword(folder),
       ),
     )
+  const isUrgent = options.own.has('now')
   const byHand = replaced.filter(folder => !hasNodes(folder))
-  if (!options.allowDowntime) await stopIf(wouldDemote(member, replaced))
+  if (!options.allowDowntime && !isUrgent) await stopIf(harmOfLockout(member, byHand))
 
+  const later = isUrgent ? [] : replaced.filter(hasNodes)
+  const users = (host: Host) => allUsers(host, planned(run, agreed), undefined, later)
   const losses = [
-    ...(hasAuth ? await lossesOf(member, await allUsers(member, planned(run, agreed))) : []),
+    ...(hasAuth ? await lossesOf(member, await users(member)) : []),
     ...withOldPassword.map(user => ({
       user,
       what: `${isRestored ? 'any password from the snapshot' : 'its password'}. Its certificate keeps working`,
     })),
   ]
-  await confirmLosses(run, member, losses, agreed)
-  await (options.allowDowntime
-    ? tryToPause(run, replaced, 'The new password')
-    : pauseUntilDelivery(run, replaced))
-  await ensure('Update users and roles', [member], host => allUsers(host, planned(run, agreed)))
-  // These clients are locked out now.
-  await deliverFolders(run, replaced.filter(hasNodes))
+  const lostLater = later.map(({ user }) => ({
+    user,
+    what: 'its current password, once its nodes have the new one',
+  }))
+  await confirmLosses(run, [...losses, ...lostLater], agreed)
+  if (losses.length) await markOpenWatches(run, member)
+  await endCredentials(run, isUrgent ? replaced : [], true, () =>
+    ensure('Update users and roles', [member], users),
+  )
   if (!options.dryRun) await report(byHand.map(folder => needsPassword(cluster, folder)))
   await discardPasswords(run, member, withOldPassword)
+  if (isRestored || isUrgent) await deleteSecondUsers(run, member, true)
   if (losses.length) await endWatches(run)
+  return later
 }
 
 /** An edit of the file leaves no trace. So the advice to keep the current password comes last, and has a condition. */

@@ -1,6 +1,7 @@
 import { failed } from '../../../lib/errors/problem.ts'
 import type { Loss } from '../../../lib/steps/losses.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { kubernetesPrefixes } from '../../etcd/clients/programs/kubernetes/index.ts'
 import { findPrefixes } from '../../etcd/clients/search.ts'
 import { lostHistory, neverCompacts } from '../../etcd/cluster/compaction.ts'
 import { type ClusterState, type Member, serving } from '../../etcd/cluster/state.ts'
@@ -11,11 +12,11 @@ const KEY = 'compact_rev_key'
 
 /** Whether a kube-apiserver uses the cluster, and so compacts it. @throws Problem exit 1 if the member does not answer */
 export async function kubernetesCompacts(member: Member): Promise<boolean> {
-  const [found, { kubernetes }] = await Promise.all([
+  const [found, { prefixes }] = await Promise.all([
     member.output(sh`${member.etcdctl} get ${KEY} --keys-only`),
-    findPrefixes(member),
+    findPrefixes(member, kubernetesPrefixes),
   ])
-  if (found?.trim() === KEY || kubernetes.length) return true
+  if (found?.trim() === KEY || prefixes.length) return true
   if (found !== undefined) return false
   throw failed(`Cannot read the key ${KEY} on ${member.name}`, {
     because: 'it shows whether Kubernetes compacts this cluster',

@@ -18,10 +18,8 @@ import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import { clientsOf } from '../../etcd/clients/endpoints.ts'
-import { canDemote } from '../../etcd/clients/patroni.ts'
-import { patronictl, repeatInPause } from '../../etcd/clients/patroni-commands.ts'
-import { findPatroni, memberToSearch, type PatroniSearch } from '../../etcd/clients/search.ts'
-import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
+import { askPrograms } from '../../etcd/clients/programs/index.ts'
+import { inspectMember } from '../../etcd/cluster/state.ts'
 import { notServing } from '../../etcd/cluster/writes.ts'
 import { diskProblems, NEXT_BOOT } from '../../etcd/health/preflight/disks.ts'
 import { serviceProblems } from '../../etcd/health/preflight/services.ts'
@@ -51,7 +49,7 @@ export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<
     asRefusals(machine, bootProblems(machine)),
     member && [cannotRestart(member, allowDowntime), own.has('upgrade') && etcdNotHeld(member)],
     !allowDowntime && [
-      hasPatroniPrimary(run, machine),
+      runsPrimary(run, machine),
       member && lastBackend(member, `Not rebooting ${machine.name}`),
       loadBalancer && cutsOffClients(loadBalancer),
     ],
@@ -115,7 +113,7 @@ export const clientOutage = async (machine: Host): Promise<Problems[] | undefine
     : `${name} is the only load balancer. Its clients get no answer while it reboots`
   return [
     warning(`${effect}. Connected now: ${listed(await clientsOf(loadBalancer)) || 'none'}`),
-    !hasStandby && (await patroniBehind(loadBalancer)).unread,
+    !hasStandby && (await cutOffRisks(loadBalancer)).filter(({ level }) => level === 'warn'),
   ]
 }
 
@@ -201,45 +199,26 @@ const etcdNotHeld = async (member: Host) => {
   })
 }
 
-/** The prefixes of the Patroni clusters whose primary has the address of this machine. */
-const primariesOn = async ({ cluster, address }: Host): Promise<string[]> => {
-  const member = await memberToSearch(await inspect(cluster))
-  return (member ? (await findPatroni(member)).clusters : [])
-    .filter(({ nodes }) => nodes.some(node => node.role === 'primary' && node.address === address))
-    .map(({ prefix }) => prefix)
-}
+const rebootRisks = (machine: Host) => askPrograms(({ rebootRisk }) => rebootRisk?.(machine))
 
-const runsPrimary = async (machine: Host) =>
-  (await machine.output('runs_patroni_primary || read_failed grep 1')) !== undefined
+/** A pause would keep a primary from being replaced. Only --allow-downtime reboots its machine. */
+export const mayProtectClients = async ({ options }: Run, machines: Host[]): Promise<boolean> =>
+  !options.allowDowntime || !(await Promise.all(machines.map(rebootRisks))).flat().length
 
-/** A paused Patroni neither replaces a primary that reboots, nor starts it again. Only --allow-downtime reboots a primary. */
-export const mayPausePatroni = async ({ options }: Run, machines: Host[]): Promise<boolean> =>
-  !options.allowDowntime || !(await hostsWhere(machines, runsPrimary)).length
+const runsPrimary = async (run: Run, machine: Host) =>
+  (await rebootRisks(machine)).map(({ message, details }) =>
+    notRebooting(machine, message, {
+      next: ['reboot the other machines first.', leaveOut(run, machine), details.next],
+    }),
+  )
 
-const hasPatroniPrimary = async (run: Run, machine: Host) =>
-  (await runsPrimary(machine)) &&
-  notRebooting(machine, 'it runs the PostgreSQL primary of a Patroni cluster', {
-    next: [
-      'reboot the other machines first.',
-      leaveOut(run, machine),
-      `Then move the primary, and run this again with --limit ${machine.name}:`,
-      patronictl('switchover', await primariesOn(machine)),
-    ],
-  })
-
-/** The Patroni clusters with a node that is connected to this load balancer. */
-const patroniBehind = async (host: Host): Promise<PatroniSearch> => {
+/** What the programs that are connected to this load balancer lose without it. */
+const cutOffRisks = async (host: Host) => {
   const clients = await clientsOf(host)
-  const member = await memberToSearch(await inspect(host.cluster))
-  if (!clients.length || !member) return { clusters: [] }
-  const { clusters, unread } = await findPatroni(member)
-  return {
-    clusters: clusters.filter(({ nodes }) => nodes.some(({ address }) => clients.includes(address))),
-    unread,
-  }
+  return clients.length ? askPrograms(({ cutOffRisk }) => cutOffRisk?.(host.cluster, clients)) : []
 }
 
-/** The other load balancers are down, or Patroni uses the only load balancer. */
+/** The other load balancers are down, or a client needs the only load balancer. */
 const cutsOffClients = async (host: Host) => {
   if ((await standbysOf(host)).length || (await hostDown(host))) return
   if (host.cluster.loadBalancers.length > 1)
@@ -247,10 +226,9 @@ const cutsOffClients = async (host: Host) => {
       next: ['accept an outage with --allow-downtime, or repair another load balancer first:', STATUS],
     })
 
-  const atRisk = (await patroniBehind(host)).clusters.filter(canDemote)
-  if (!atRisk.length) return
-  return notRebooting(host, 'Patroni uses it, and could demote PostgreSQL', {
-    because: `${host.name} is the only load balancer`,
-    next: ['pause Patroni.', repeatInPause(atRisk.map(({ prefix }) => prefix))],
-  })
+  const risk = await firstFailure(cutOffRisks(host))
+  return (
+    risk &&
+    notRebooting(host, risk.message, { ...risk.details, because: `${host.name} is the only load balancer` })
+  )
 }

@@ -62,15 +62,3 @@ kept_back_packages() { # prints the packages whose update an upgrade leaves out,
   command -v apt-get >/dev/null || return 0
   apt list --upgradable | sed -n 's,/.*,,p' | grep -vxF -e "$({ pending_upgrades && apt-mark showhold; } | cut -d : -f 1)"
 }
-
-runs_service() { # PATTERN: whether an argument of a process matches. The programs of local users do not count
-  # shellcheck disable=SC2013 # these paths have no spaces
-  for found in $(grep -lsz "$1" /proc/[0-9]*/cmdline); do
-    is_of_login "${found%/*}" || return 0
-  done
-  return 1
-}
-
-runs_patroni_primary() { # a PostgreSQL replica has no WAL writer
-  runs_service '/bin/patron[i]$' && runs_service '^postgres: .*walwriter'
-}

@@ -157,6 +157,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     deleted(paths.moveMarker),
     deleted(paths.leftMarker),
     deleted(paths.restoredAccessMarker),
+    deleted(paths.nodeRecord),
     noSystemTrust,
     noHostsEntries,
   ]

@@ -81,7 +81,14 @@ export const FILE_FUNCTIONS: ShellFunctions = {
     for (const name of programs) put(m, `${directory}/${name}`, ['0755'])
     put(m, `${directory}/.manifest`, [], { text: programs.map(name => `${name} 0 0 sum`).join('\n') })
   },
+  put_file_as: (m, [user, path, mode, group], _, text) =>
+    put(m, path!, [mode!, user!, group!], { text, size: text.length, sha256: sha256(text) }),
+  keep_old_as: (m, [unit, , path]) => {
+    const kept = m.kept!.get(unit!)!
+    if (!kept.some(([one]) => one === path)) kept.push([path!, m.files.get(path!)])
+  },
   keep_before: () => {},
+  keep_before_as: () => {},
   checked_by: () => {},
   touch: () => {},
   write_bootstrap_marker: (m, [path, text]) => put(m, path!, [], { text }),

@@ -19,6 +19,7 @@ export type ClientMachine = Machine & {
   programs?: Record<string, Program>
   /** The programs fail unless the certificates and settings are these. */
   worksOnlyWith?: string
+  isFull?: boolean
   /** The names at which an etcd answers, and their addresses. */
   openHosts?: Record<string, string>
 }
@@ -52,6 +53,8 @@ export const startProgram = (m: ClientMachine, unit: string) => {
 export const rejectNewFiles = (m: ClientMachine) => {
   m.worksOnlyWith = sumOf(m)
 }
+/** The programs of this machine fail with old and new files. */
+export const breakAnyway = (m: ClientMachine) => Object.assign(m, { worksOnlyWith: 'nothing' })
 export const rejection = (m: ClientMachine) =>
   m.worksOnlyWith && m.worksOnlyWith !== sumOf(m) ? 'the program fails' : undefined
 
@@ -115,6 +118,7 @@ export const nodeOutput = (m: ClientMachine, script: string): string | undefined
     return words.filter((path, at) => at > 0 && m.files.get(path)?.text !== loaded[path]).join('\n')
   }
   if (name === 'addresses_if_open') return m.openHosts?.[words[0]!] ? `open\n${m.openHosts[words[0]!]}` : ''
+  if (name === 'write_obstacle') return m.isFull ? 'full' : ''
   if (name === 'sees_directory') return ''
   if (script.includes('readyz_status')) return rejection(m) ? '500' : '200'
   if (script.startsWith('readlink -m -- ')) return m.files.get(words[2]!)?.target ?? words[2]
@@ -130,5 +134,5 @@ export const NODE_FUNCTIONS: ShellFunctions = {
   ),
   can_read: () => {},
   wait_stable: rejection,
-  retry: rejection,
+  retry_for: rejection,
 }

@@ -108,7 +108,7 @@ postgresql:
   config_dir: /etc/postgresql/17/main
 `
     writeFile(m, PATRONI_FILE, settings)
-    writeFile(m, VIP_FILE, `VIP_KEY="${PREFIX}leader"\nVIP_TYPE=etcd\nVIP_ENDPOINT=http://${endpoint}\n`)
+    writeFile(m, VIP_FILE, `VIP_KEY="${PREFIX}leader"\nVIP_TYPE=etcd3\nVIP_ENDPOINT=http://${endpoint}\n`)
     addProgram(m, UNITS.patroni, {
       ...{ name: 'patroni', user: 'postgres' },
       command: ['/usr/bin/python3', '/usr/bin/patroni', PATRONI_FILE],
@@ -139,6 +139,10 @@ postgresql:
     [`systemctl stop ${UNITS.patroni}`]: stop,
     [`systemctl start ${UNITS.patroni}`]: start,
     [`systemctl restart ${UNITS.patroni}`]: m => void [stop(m), start(m)],
+    // SIGHUP
+    [`systemctl kill ${UNITS.patroni}`]: m => {
+      m.programs![UNITS.patroni]!.loaded![PATRONI_FILE] = m.files.get(PATRONI_FILE)!.text
+    },
     // patronictl list
     runuser: m => rejection(m) ?? (loginIn(m.files.get(PATRONI_FILE)?.text) ? undefined : 'Etcd3Error'),
   }

@@ -3,185 +3,227 @@ import {
   failed,
   NO_CHANGE,
   Problem,
-  refused,
   runbookCommand,
   stopIf,
+  warning,
 } from '../../../../lib/errors/problem.ts'
 import { showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
-import type { Service } from '../../../../lib/steps/rolling-restart.ts'
+import { KEPT, KEPT_CHANGE, type Service } from '../../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { sh } from '../../../../lib/steps/script.ts'
-import { waitFor } from '../../../../lib/steps/wait.ts'
-import { names } from '../../../../lib/util/text.ts'
+import { linesOf, names } from '../../../../lib/util/text.ts'
+import { inspectCertificate } from '../../pki/certificate.ts'
+import { revokedLocally } from '../../pki/local-record.ts'
 import type { ClientFolder } from '../access.ts'
-import { type PatroniKeys, readPatroniKeys } from '../patroni-keys.ts'
-import { notPaused, pausePatroni } from '../pause.ts'
 import {
   isOutdated,
-  type NodeState,
   obstacleOf,
   problemOf,
   readDelivery,
+  readNode,
   readNodes,
   rollbackName,
 } from './delivery.ts'
-import type { PatroniNode } from './layout.ts'
+import { readSmallFile } from './files.ts'
+import type { NodeState } from './layout.ts'
 
-// Gives the nodes of a client its folder, one at a time. A node that fails is rolled back, and the later nodes stay unchanged.
+// Gives the nodes of a client its folder, one at a time. Only a node that works before, and fails afterwards, is rolled
+// back and stops the delivery. So bad files reach only one working node, and a broken node delays no other.
 
-/** Seconds for one node. kube-apiserver can take a minute to stop. */
-const TIMEOUT = 300
+/** Seconds for the check of a client, and for a client that did not work before. */
+const [CHECK_TIMEOUT, BROKEN_TIMEOUT] = [300, 30]
+/** Seconds for one node. A unit can take minutes to stop, and to start. */
+const TIMEOUT = 600
 
-/** A node that a killed run has changed comes first, and a client that works comes last. Patroni's primary is the very last. */
-const rankOf = async (cluster: Cluster, { isResumed, delivery }: NodeState): Promise<number> => {
+export type Options = {
+  /** The clients whose old credentials end in any case. Their nodes are never rolled back. */
+  ending?: ClientFolder[]
+  /** The clients whose running processes restart even without a change. */
+  restarted?: (folder: ClientFolder) => boolean
+}
+
+/** A node that a killed run has changed comes first, and a client that works comes last. */
+const rankOf = async ({ isResumed, delivery }: NodeState): Promise<number> => {
   if (isResumed) return 0
-  if (!delivery?.patroni) return delivery?.isDown ? 1 : 2
-  const { prefix, name, hasUpstream } = delivery.patroni
-  const { leader } = await readPatroniKeys(cluster, prefix)
-  // Without a leader, the first node that reaches etcd can become the primary.
-  const isLast = leader ? String(leader.value) === name : hasUpstream
-  return isLast ? 3 : 2
+  if (await delivery?.isLast?.()) return 3
+  return delivery?.isDown ? 1 : 2
 }
 
-/** A restarted Patroni gets a new lease. If it was the leader, its key moves to that lease. */
-const notBack = async (cluster: Cluster, { prefix, name }: PatroniNode, before: PatroniKeys) => {
-  const { nodes, leader } = await readPatroniKeys(cluster, prefix)
-  const lease = nodes.get(name)?.lease
-  if (!lease || lease === before.nodes.get(name)?.lease)
-    return failed(`Patroni (${prefix}) has not reached etcd`)
-  return (
-    String(before.leader?.value) === name &&
-    leader?.lease !== lease &&
-    failed(`Patroni (${prefix}) has not taken its lead again`)
-  )
+/** Whether etcd refuses the certificate that a rollback would bring back, or is about to. */
+const hasDeadCertificate = async ({ node, folder, delivery, isResumed }: NodeState, revoked: Set<string>) => {
+  const { path } = delivery!.files[1]!
+  const kept =
+    isResumed && (await readSmallFile(node, `${KEPT}/${rollbackName(node.cluster, folder)}${path}`))
+  const old = inspectCertificate((kept || (await readSmallFile(node, path))) ?? '')
+  return old !== undefined && (revoked.has(old.serial) || old.notAfter < new Date())
 }
 
-/** The restart of a ready kube-apiserver needs another that is ready, unless the control plane has only one node. */
-const lastApiServer = async (cluster: Cluster, { node, folder, delivery }: NodeState) => {
-  if (!delivery!.restarts.length || delivery!.isDown) return
-  const others = (await readNodes(cluster, [folder])).filter(one => one.node.name !== node.name)
-  if (!others.length || others.some(one => one.delivery && !one.delivery.isDown)) return
-  return refused(`${node.name} has the last kube-apiserver that is ready, and its files need a restart`, {
-    next: `repair ${names(others.map(one => one.node))}, or remove it from the nodes. Then run the same command again`,
-  })
-}
-
-/** Pauses Patroni if this delivery restarts it. Returns the checks before and after that restart. */
-const prepareRestart = async (run: Run, state: NodeState): Promise<Partial<Service>> => {
-  const { cluster, options } = run
-  const { patroni, restarts } = state.delivery!
-  if (state.folder.program === 'kubernetes' && !options.dryRun) await stopIf(lastApiServer(cluster, state))
-  if (!patroni || !restarts.some(({ name }) => name === patroni.unit)) return {}
-  // A new cluster waits for etcd, and has nothing to protect.
-  const needsPause = patroni.runsPostgres || (await readPatroniKeys(cluster, patroni.prefix)).isInitialized
-  if (needsPause) await pausePatroni(run, patroni.prefix)
-  const before = await readPatroniKeys(cluster, patroni.prefix)
-  // A node that has lost etcd has no key. Only a restart can bring such a replica back, although it stops that replica.
-  const needed =
-    patroni.runsPostgres && !patroni.remembersPause && !patroni.upstream ? patroni.name : undefined
-  return {
-    blocked: () => needsPause && !options.dryRun && notPaused(cluster, patroni.prefix, needed),
-    unavailable: () => waitFor(cluster, () => notBack(cluster, patroni, before), 60),
-  }
-}
-
-async function deliverTo(run: Run, state: NodeState) {
-  const { node, folder } = state
-  const { files, test, restarts, check } = state.delivery!
+async function deliverTo(run: Run, state: NodeState, mayRollBack: boolean, restartsAll = false) {
+  const { cluster } = run
+  const { node, folder, isResumed } = state
+  const { ownPaths, processes, test, check, isDown, beforeRestarts } = state.delivery!
+  const restarts = processes.filter(one => state.delivery!.restarts.includes(one) || (restartsAll && one.pid))
   const verb = `Deliver the files of ${folder.user} to`
   const units = restarts.map(({ name }) => name).filter(name => name.includes('.'))
+  const others = async () => (await readNodes(cluster, [folder])).filter(one => one.node.name !== node.name)
+  const checks = await beforeRestarts?.(run, restarts, others)
+
+  let worked = true
   const service: Service = {
     verb,
-    unit: rollbackName(run.cluster, folder),
-    files: files.map(({ path }) => path),
+    unit: rollbackName(cluster, folder),
+    files: ownPaths,
     timeout: TIMEOUT,
     isRunning: async () => true,
     order: async hosts => hosts,
-    restart: () => sh`${[test ?? [], restarts.map(({ restart }) => restart), check ?? []].flat()}`,
+    // The files of a killed run are the new files, so a test would not show the old state.
+    rollsBack: async () => {
+      const before = [test ?? [], check?.(0) ?? []].flat()
+      if (isResumed) return mayRollBack
+      worked =
+        !isDown && (!before.length || (await node.change({ timeout: 120, nothrow: true })`${before}`).ok)
+      return worked && mayRollBack
+    },
+    restart: () => {
+      const seconds = worked ? CHECK_TIMEOUT : BROKEN_TIMEOUT
+      return sh`${[test ?? [], restarts.map(({ restart }) => restart), check?.(seconds) ?? []].flat()}`
+    },
     withoutRestart: {
       onFailure: [
-        run.cluster.firewall.clients && [
-          'if this node is new, open the firewall for it:',
-          runbookCommand('all'),
-        ],
+        cluster.firewall.clients && ['if this node is new, open the firewall for it:', runbookCommand('all')],
         `find the cause on ${node.name}, then run the same command again${units.length ? ':' : '.'}`,
         units.map(unit => showLog(node, unit, 50)),
       ],
     },
-    ...(await prepareRestart(run, state)),
+    ...checks,
   }
-  // The pause can take a while, so the files are read again. An edit that needs another restart waits for the next run.
+  // A pause can take a while, so the files are read again. An edit that needs another restart waits for the next run.
   const resources = async () => {
     const now = await readDelivery(node, folder)
-    const isPlanned = now.restarts.every(({ name }) => restarts.some(one => one.name === name))
+    const isPlanned =
+      now.restarts.every(({ name }) => restarts.some(one => one.name === name)) &&
+      now.ownPaths.every(path => ownPaths.includes(path))
     await stopIf(
       !isPlanned &&
         failed(`${node.name} has changed during the delivery`, { next: 'run the same command again' }),
     )
     return now.changes.map(change => async () => change)
   }
-  await run.rolling(`${verb} ${node.name}`, [node], resources, service)
-}
-
-/** What is left undone for a client. `hasFailed`: a step has failed, so this run must not try it again. */
-type Result = { problems: Problem[]; hasFailed?: boolean }
-
-/** A node that cannot be read delays no other node. */
-async function deliverFolder(run: Run, folder: ClientFolder): Promise<Result> {
-  const states = await readNodes(run.cluster, [folder])
-  // The next node could fail in the same way as the unverified node.
-  const isBlocked = states.some(({ isResumed, problem }) => isResumed && problem)
-  const pending = isBlocked ? [] : states.filter(isOutdated)
-  try {
-    const ranks = new Map(
-      await Promise.all(pending.map(async one => [one, await rankOf(run.cluster, one)] as const)),
+  await run.rolling(`${verb} ${node.name}`, [node], resources, service, {
+    mustRestart: restartsAll ? [node] : [],
+  })
+  for (const { name } of processes.filter(one => one.hasFailed && !restarts.includes(one)))
+    await run.report(
+      warning(`${name} on ${node.name} has its new files. It had failed before, so it is not started`, {
+        next: ['if it should run, find the cause, and start it:', showLog(node, name, 50)],
+      }),
     )
-    pending.sort((a, b) => ranks.get(a)! - ranks.get(b)!)
-    for (; pending[0]; pending.shift()) await deliverTo(run, pending[0])
-    return { problems: states.flatMap(state => obstacleOf(state) ?? []) }
-  } catch (error) {
-    const [node, ...later] = pending.map(state => state.node)
-    const problem = problemOf(error, node!, folder)
-    const own = problem.details.state === NO_CHANGE ? `${node!.name} is unchanged` : problem.details.state
-    problem.details.state = [own, later[0] && `${names(later)} unchanged`].filter(Boolean).join('; ')
-    return { problems: [problem, ...states.flatMap(state => state.problem ?? [])], hasFailed: true }
-  }
 }
 
-/** The last result of each client in this run. */
-const results = new WeakMap<Cluster, Map<string, Result>>()
+/** What is left undone for a client. `failures` stay for the rest of the run, which does not repeat a stopped delivery. */
+type Result = { obstacles: Problem[]; failures: Problem[]; broken: string[]; hasStopped?: boolean }
 
-/** One problem with the messages and the advice of all nodes. */
-export const ofAllNodes = (problems: Problem[], state?: string): Problem | undefined =>
-  problems[0] &&
-  new Problem(problems[0].exit, [...new Set(problems.map(({ message }) => message))].join('\n'), {
-    ...problems[0].details,
+async function deliverFolder(run: Run, folder: ClientFolder, options: Options, revoked: Set<string>) {
+  const states = await readNodes(run.cluster, [folder])
+  const isEnding = options.ending?.some(({ user }) => user === folder.user) ?? false
+  const result: Result = {
+    obstacles: states.flatMap(state => obstacleOf(state) ?? []),
+    failures: [],
+    broken: [],
+  }
+  // The next node could fail in the same way as the unverified node.
+  if (!isEnding && states.some(({ isResumed, problem }) => isResumed && problem)) return result
+
+  const restartsAll = options.restarted?.(folder)
+  const isDue = (state: NodeState) =>
+    isOutdated(state) || (restartsAll && state.delivery?.processes.some(({ pid }) => pid))
+  const pending = states.filter(isDue)
+  const ranks = await Promise.all(pending.map(state => rankOf(state).catch(() => 3)))
+  const order = pending.toSorted((a, b) => ranks[pending.indexOf(a)]! - ranks[pending.indexOf(b)]!)
+  for (const [at, state] of order.entries()) {
+    const { node } = state
+    let mayRollBack = !isEnding
+    try {
+      mayRollBack &&= !(await hasDeadCertificate(state, revoked))
+      await deliverTo(run, state, mayRollBack, restartsAll)
+    } catch (error) {
+      const problem = problemOf(error, node, folder)
+      if (problem.details.state === NO_CHANGE) problem.details.state = `${node.name} is unchanged`
+      result.failures.push(problem)
+      if (problem.kind === KEPT_CHANGE) result.broken.push(node.name)
+      // A disk that has filled since the check is not a fault of the new files.
+      const isOwnFault =
+        problem.kind === KEPT_CHANGE ||
+        (!node.unreachable && (await readNode(node, folder)).problem?.kind === 'disk')
+      if (!mayRollBack || isOwnFault) continue
+      const later = names(order.slice(at + 1).map(one => one.node))
+      problem.details.state = [problem.details.state, later && `${later} unchanged`]
+        .filter(Boolean)
+        .join('; ')
+      return { ...result, hasStopped: true }
+    }
+  }
+  return result
+}
+
+/** The result of each client in this run. By the facts, because each inspection copies the cluster. */
+const results = new WeakMap<Cluster['facts'], Map<string, Result>>()
+
+/** One problem with the message, the cause and the advice of each node. */
+export const ofAllNodes = (all: Problem[], state?: string): Problem | undefined => {
+  const problems = [...new Map(all.map(one => [one.message, one])).values()]
+  const [first, second] = problems
+  if (!first) return
+  const withCause = ({ message, details: { because, output } }: Problem) =>
+    [message, because ?? linesOf(output).at(-1)].filter(Boolean).join(': ')
+  return new Problem(first.exit, second ? problems.map(withCause).join('\n') : first.message, {
+    ...(!second && first.details),
     state,
     next: distinct(problems.slice(0, 10).map(({ details }) => details.next)),
   })
+}
 
 /** All that the deliveries of this run have left undone. */
 export const undelivered = (cluster: Cluster): Problem | undefined => {
-  const all = [...(results.get(cluster)?.values() ?? [])]
-  const problems = all
-    .toSorted((a, b) => Number(!a.hasFailed) - Number(!b.hasFailed))
-    .flatMap(one => one.problems)
-  const state = all.some(one => one.hasFailed) ? problems[0]?.details.state : undefined
-  return ofAllNodes(problems, state || 'the work on etcd and on the other nodes is done')
+  const all = [...(results.get(cluster.facts)?.values() ?? [])]
+  const failures = all.flatMap(one => one.failures)
+  const states = [...new Set(failures.flatMap(({ details }) => details.state ?? []))].join('; ')
+  return ofAllNodes(
+    [...failures, ...all.flatMap(one => one.obstacles)],
+    states || 'the work on etcd and on the other nodes is done',
+  )
 }
+
+/** The failure at which the delivery of one of these folders has stopped. */
+export const stoppedDelivery = (cluster: Cluster, folders: ClientFolder[]): Problem | undefined =>
+  folders
+    .map(({ user }) => results.get(cluster.facts)?.get(user))
+    .find(result => result?.hasStopped)
+    ?.failures.at(-1)
+
+/** Whether the client on this node works neither with its old files nor with its new files. */
+export const isBroken = ({ node, folder, delivery }: NodeState): boolean =>
+  Boolean(
+    results.get(node.cluster.facts)?.get(folder.user)?.broken.includes(node.name) ||
+      (delivery?.isDown && !delivery.changes.length),
+  )
 
 const failIfUndelivered = ({ cluster }: Run) => stopIf(undelivered(cluster))
 
-/** Delivers these folders. A problem ends only the delivery of its client, and fails the run after all other work. */
-export async function deliver(run: Run, folders: ClientFolder[]): Promise<void> {
+/** Only for credentials.ts. A problem ends at most the delivery of its client, and fails the run after all other work. */
+export async function deliver(run: Run, folders: ClientFolder[], options: Options = {}): Promise<void> {
   const { cluster, atEnd } = run
-  const known = results.get(cluster) ?? new Map<string, Result>()
-  results.set(cluster, known)
+  const known = results.getOrInsert(cluster.facts, new Map())
   // With nothing to do, all nodes share their round trips.
-  await readNodes(cluster, folders)
-  for (const folder of folders)
-    if (!known.get(folder.user)?.hasFailed) known.set(folder.user, await deliverFolder(run, folder))
+  const hasWork = (await readNodes(cluster, folders)).some(isOutdated)
+  const revoked = new Set(hasWork ? revokedLocally(cluster) : [])
+  for (const folder of folders) {
+    const before = known.get(folder.user)
+    if (before?.hasStopped && !options.ending?.some(({ user }) => user === folder.user)) continue
+    const result = await deliverFolder(run, folder, options, revoked)
+    known.set(folder.user, { ...result, failures: [...(before?.failures ?? []), ...result.failures] })
+  }
   // The second call puts this behind all other last steps.
   atEnd(() => atEnd(failIfUndelivered))
 }

@@ -1,77 +1,34 @@
 import { existsSync } from 'node:fs'
-import { relative } from 'node:path'
+import { dirname, relative } from 'node:path'
 import { type Problem, refused, stopIf, unlessInterrupted } from '../../../../lib/errors/problem.ts'
-import { file, unmanagedFile } from '../../../../lib/resources/files.ts'
-import type { Change } from '../../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../../lib/steps/rolling-restart.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { type ClusterSpec, nodeSpecs } from '../../inventory/cluster.ts'
+import { stateDirectory } from '../../inventory/paths.ts'
 import { type ClientFolder, clientFolders, hasNodes } from '../access.ts'
-import { usesOtherEtcd } from './endpoints.ts'
-import { readSmallFile, unsafeParent } from './files.ts'
-import { kubernetesLayout } from './kubernetes.ts'
-import type { Layout, NodeFile, Process } from './layout.ts'
+import { programOf } from '../programs/index.ts'
+import { NEEDS_ADOPT, usesOtherEtcd } from './endpoints.ts'
+import type { Delivery, NodeState, Process } from './layout.ts'
 import { missingUser } from './login.ts'
-import { patroniLayout } from './patroni.ts'
-import { serviceLayout } from './service.ts'
+import { retiredNode } from './record.ts'
+import { cannotWrite, changeOf, writerOf } from './write.ts'
 
-// Compares each node of a client with its folder. The nodes are the only record of a delivery.
-
-/** How a node differs from the folder. */
-export type Delivery = Layout & {
-  changes: Change[]
-  /** The processes that restart with these changes. */
-  restarts: Process[]
-}
-
-/** A node has either its delivery, or the problem that prevents it. */
-export type NodeState = {
-  node: Host
-  folder: ClientFolder
-  /** A run was killed before it had verified this node. */
-  isResumed?: boolean
-  delivery?: Delivery
-  problem?: Problem
-}
+// Compares each node of a client with its folder. Only a node shows which files it has.
 
 /** Names the old files of an unverified delivery: see rollback.sh. */
 export const rollbackName = ({ name }: ClusterSpec, { user }: ClientFolder): string =>
   `client-${name}-${user}`
 
 /** The folders that runs deliver. */
-export const foldersWithNodes = (cluster: ClusterSpec): ClientFolder[] =>
-  clientFolders(cluster).filter(
+export const foldersWithNodes = (cluster: ClusterSpec, folders = clientFolders(cluster)): ClientFolder[] =>
+  folders.filter(
     folder => hasNodes(folder) && (existsSync(folder.path) || cluster.plannedFolders?.has(folder.user)),
   )
 
-/** Undefined if the node has this file. */
-export const changeOf = async (node: Host, wanted: NodeFile): Promise<Change | undefined> => {
-  const { path, content, owner, group, mode, keepsCopy, isUnmanaged } = wanted
-  const [change, found] = await Promise.all([
-    file(path, content, { owner, group, mode, marker: '', hideDiff: true })(node),
-    node.file(path),
-  ])
-  if (!change) return
-  if (found && found.type !== 'file') await readSmallFile(node, path)
-  const isReplaced = change.diff !== undefined
-  return {
-    resource: change.resource,
-    how: wanted.how ?? (isReplaced ? 'update' : found ? 'correct its owner and mode' : 'create'),
-    script: sh`
-      ${isReplaced && keepsCopy && found?.size ? sh`keep_before ${path}` : []}
-      ${change.script!}`,
-    refusalWithoutAdopt:
-      isReplaced && isUnmanaged
-        ? unmanagedFile(node, `${path} is not a copy from the client's folder`)
-        : undefined,
-    restarts: true,
-  }
-}
-
 const reasonToRestart = async (node: Host, process: Process, changed: string[], isResumed: boolean) => {
-  const { pid, hasFailed, startupFiles, alsoRestartsFor } = process
-  if (!pid && !hasFailed) return
+  const { pid, isCrashing, hasFailed, startupFiles, alsoRestartsFor } = process
+  if (!pid && !isCrashing && !(hasFailed && isResumed)) return
   if (isResumed) return 'its last change is not verified'
   if (changed.some(path => startupFiles.includes(path) || path === alsoRestartsFor))
     return 'it reads these files at startup'
@@ -79,27 +36,39 @@ const reasonToRestart = async (node: Host, process: Process, changed: string[], 
   return newer ? 'it has started before its files were written' : undefined
 }
 
-/** @throws Problem if the node cannot be read, or if a delivery would not be safe */
+/** @throws Problem if the node cannot be read, or if it could not take a delivery now */
 export const readDelivery = async (node: Host, folder: ClientFolder): Promise<Delivery> => {
-  const isResumed = await hasUnverifiedChange(node, rollbackName(node.cluster, folder))
-  const layoutOf =
-    { patroni: patroniLayout, kubernetes: kubernetesLayout }[folder.program as string] ?? serviceLayout
-  const layout = await layoutOf(node, folder, isResumed)
-  await stopIf(usesOtherEtcd(node, folder, layout.endpoints))
-  const ofFiles = await Promise.all(layout.files.map(one => changeOf(node, one)))
-  const changed = layout.files.filter((_, at) => ofFiles[at])
-  const paths = changed.map(({ path }) => path)
-  const reasons = await Promise.all(layout.processes.map(one => reasonToRestart(node, one, paths, isResumed)))
-  const restarts = layout.processes.filter((_, at) => reasons[at])
+  const rollback = rollbackName(node.cluster, folder)
+  const isResumed = await hasUnverifiedChange(node, rollback)
+  const layout = await programOf(folder).layout!(node, folder, isResumed)
+  const { files, processes } = layout
+  const [writers, other] = await Promise.all([
+    Promise.all(files.map(one => writerOf(node, one, layout.user))),
+    usesOtherEtcd(node, folder, layout.endpoints),
+  ])
+  if (other && !(other.kind === NEEDS_ADOPT && node.cluster.adoptsClients)) throw other
+  const [ofFiles] = await Promise.all([
+    Promise.all(files.map((one, at) => changeOf(node, one, writers[at], rollback))),
+    stopIf(
+      files.map(({ path }, at) => cannotWrite(node, writers[at]!, dirname(path))),
+      cannotWrite(node, 'root', stateDirectory),
+    ),
+  ])
+  const written = files.flatMap(({ path }, at) => (ofFiles[at]?.isNew ? path : []))
+  const reasons = await Promise.all(processes.map(one => reasonToRestart(node, one, written, isResumed)))
   const changes = [
     ...ofFiles.flatMap(change => change ?? []),
-    ...layout.processes.flatMap(({ name }, at) =>
+    ...processes.flatMap(({ name }, at) =>
       reasons[at] ? { resource: `process ${name}`, how: `restart: ${reasons[at]}`, restarts: true } : [],
     ),
   ]
-  if (changes.length || isResumed)
-    await stopIf(unsafeParent(node, layout.files), missingUser(node.cluster, folder))
-  return { ...layout, changes, restarts }
+  if (changes.length || isResumed) await stopIf(missingUser(node.cluster, folder))
+  return {
+    ...layout,
+    changes,
+    ownPaths: files.flatMap(({ path }, at) => (ofFiles[at] && writers[at] === 'root' ? path : [])),
+    restarts: processes.filter((_, at) => reasons[at]),
+  }
 }
 
 /** The problem of a node as a value, so that it stops no other work. @throws Problem exit 130 after Ctrl-C */
@@ -109,13 +78,14 @@ export const problemOf = (error: unknown, node: Host, { user, path }: ClientFold
   const readme = `${relative(node.cluster.inventory.directory, path)}/README.md`
   return refused(`Cannot deliver the files of ${user} to ${node.name}`, {
     because: problem.details.because,
-    next: `correct that, and run the same command again. Or remove the nodes of ${user} from the inventory, and follow ${readme}`,
+    next: `correct that, and run the same command again. Or remove the key nodes of ${user} from the inventory, and follow ${readme}`,
   })
 }
 
-const readNode = async (node: Host, folder: ClientFolder): Promise<NodeState> => {
+export const readNode = async (node: Host, folder: ClientFolder): Promise<NodeState> => {
   let isResumed: boolean | undefined
   try {
+    await stopIf(retiredNode(node, folder))
     isResumed = await hasUnverifiedChange(node, rollbackName(node.cluster, folder))
     return { node, folder, isResumed, delivery: await readDelivery(node, folder) }
   } catch (error) {

@@ -1,15 +1,20 @@
 import { isIP } from 'node:net'
+import { join } from 'node:path'
 import { type Problem, refused } from '../../../../lib/errors/problem.ts'
+import { textOf } from '../../../../lib/resources/local-files.ts'
 import { validUrls } from '../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { linesOf } from '../../../../lib/util/text.ts'
 import { hostIn } from '../../cluster/member-list.ts'
 import { inspect } from '../../cluster/state.ts'
-import { type HostSpec, hostsOf } from '../../inventory/cluster.ts'
+import type { HostSpec } from '../../inventory/cluster.ts'
 import type { ClientFolder } from '../access.ts'
 
 // Which hosts the endpoints on a node lead to.
+
+/** The `kind` of a refusal that --adopt lifts. */
+export const NEEDS_ADOPT = 'needs-adopt'
 
 const withoutLoopback = (node: Host, host: string) =>
   /^(127\.|::1$|localhost$)/.test(host) ? node.address : host
@@ -27,48 +32,101 @@ export const parseEndpoints = (node: Host, entries: string[]): Endpoint[] =>
 export const namesOf = ({ address, addresses, name, hostname }: HostSpec): string[] =>
   [address, ...addresses, name, hostname ?? []].flat()
 
-/** The addresses of the endpoints that answer, as the node resolves them. Not empty if any endpoint answers. */
-const openAddresses = async (node: Host, endpoints: Endpoint[]): Promise<string[]> => {
-  const answers = endpoints.flatMap(({ host, port }) =>
-    (host === node.address ? [host, 'localhost'] : [host]).map(one =>
-      node.output(sh`addresses_if_open ${one} ${port} || read_failed bash`),
-    ),
+/** Whether these endpoints use TLS, and are all members. `orFewer`: or the load balancers, or the member on this node. */
+export const areCurrent = (node: Host, entries: string[], orFewer = false): boolean => {
+  const { members, loadBalancers, virtualAddress, etcd, haproxy } = node.cluster
+  const endpoints = parseEndpoints(node, entries)
+  const ofMembers = members.map(member => namesOf(member).map(name => `${name} ${etcd.clientPort}`))
+  const ofBalancers = (orFewer ? [...loadBalancers.flatMap(namesOf), virtualAddress?.address] : []).map(
+    name => `${name} ${haproxy.port}`,
   )
-  return linesOf((await Promise.all(answers)).join('\n')).map(line => withoutLoopback(node, line))
+  const used = endpoints.map(({ host, port }) => `${host} ${port}`)
+  if (!used.length || used.length < entries.length || entries.some(one => one.includes('http://')))
+    return false
+  if (!used.every(one => ofMembers.flat().includes(one) || ofBalancers.includes(one))) return false
+  return (
+    used.some(one => ofBalancers.includes(one)) ||
+    ofMembers.every(names => names.some(name => used.includes(name))) ||
+    (orFewer && endpoints.every(({ host }) => host === node.address))
+  )
 }
 
+/** The entries of a setting, which can be a list or a text with commas. */
+export const entriesIn = (value: unknown): string[] =>
+  [value].flat().flatMap(one => (typeof one === 'string' ? one.split(',').filter(entry => entry.trim()) : []))
+
+/** The endpoints that answer, with their addresses as the node resolves them. */
+const openEndpoints = async (node: Host, endpoints: Endpoint[]): Promise<Endpoint[]> => {
+  const probe = async ({ host, port }: Endpoint) =>
+    linesOf(await node.output(sh`addresses_if_open ${host} ${port} || read_failed bash`)).map(line => ({
+      host: withoutLoopback(node, line),
+      port,
+    }))
+  const onLoopback = endpoints.flatMap(one =>
+    one.host === node.address ? { ...one, host: 'localhost' } : [],
+  )
+  return (await Promise.all([...endpoints, ...onLoopback].map(probe))).flat()
+}
+
+/** The endpoints that any version of the folder has had. */
+const formerEndpoints = (node: Host, folder: ClientFolder): Endpoint[] =>
+  [folder.path, ...folder.previous()]
+    .flatMap(path => ['README.md', 'etcdctl.env'].map(name => textOf(join(path, name)) ?? ''))
+    .flatMap(text => parseEndpoints(node, text.match(/https:\/\/[\w.:[\]-]+/g) ?? []))
+
+const keyOf = ({ host, port }: Endpoint) => `${host} ${port}`
+
 /**
- * The node uses a running etcd that is not this cluster, as in a drill with a copy of the inventory.
+ * The node uses an etcd that is not this cluster, as in a drill with a copy of the inventory.
  * With this cluster's endpoints, a client would lose its keys, and Patroni would start a second primary.
  */
 export const usesOtherEtcd = async (
   node: Host,
-  { user }: ClientFolder,
+  folder: ClientFolder,
   entries: string[],
 ): Promise<Problem | undefined> => {
   const state = await inspect(node.cluster)
-  // The member list also has the old members of a move.
-  const listed = state.lists.flatMap(({ members }) =>
-    members.flatMap(({ clientUrls }) => clientUrls.map(hostIn)),
-  )
+  const { etcd, haproxy, virtualAddress } = state
+  const endpointsAt = (hosts: string[], port: number) => hosts.map(host => ({ host, port: String(port) }))
+  const ofHosts = (hostsAt: (host: HostSpec) => string[]) => [
+    ...endpointsAt(state.members.flatMap(hostsAt), etcd.clientPort),
+    ...endpointsAt(state.loadBalancers.flatMap(hostsAt), haproxy.port),
+  ]
   // The names of the hosts and their `addresses` do not count: in a drill, they can lead to production.
-  const own = new Set([
-    ...hostsOf(state).flatMap(({ address, peerAddress }) => [address, peerAddress]),
-    ...(state.virtualAddress ? [state.virtualAddress.address] : []),
-    ...listed,
-  ])
+  const own = [
+    ...ofHosts(({ address, peerAddress }) => [address, peerAddress]),
+    ...endpointsAt(virtualAddress ? [virtualAddress.address] : [], haproxy.port),
+    // The member list also has the old members of a move.
+    ...parseEndpoints(
+      node,
+      state.lists.flatMap(({ members }) => members.flatMap(one => one.clientUrls)),
+    ),
+  ]
+  const isAmong = (all: Endpoint[]) => (one: Endpoint) => all.map(keyOf).includes(keyOf(one))
   const endpoints = parseEndpoints(node, entries)
-  if (endpoints.some(({ host }) => own.has(host))) return
+  if (!endpoints.length || endpoints.some(isAmong(own))) return
 
-  const open = await openAddresses(node, endpoints)
-  if (!open.length || open.some(address => own.has(address))) return
-  const dnsNames = [...own].flatMap(host => (isIP(host) ? [] : { host, port: endpoints[0]!.port }))
-  if ((await openAddresses(node, dnsNames)).some(address => isIP(address) && open.includes(address))) return
-  return refused(`${user} on ${node.name} uses another etcd, which still answers`, {
-    because: `none of its endpoints is a host of ${state.name}. With new endpoints, the client would lose its keys`,
-    next: [
-      'in a drill, remove nodes from the inventory. If this cluster replaces that etcd, stop that etcd.',
-      'If the endpoints reach this cluster through a proxy or NAT, replace them with the addresses of all members. Then run the same command again',
-    ],
-  })
+  const open = await openEndpoints(node, endpoints)
+  const ofNames = open.length
+    ? await openEndpoints(
+        node,
+        own.filter(({ host }) => !isIP(host)),
+      )
+    : []
+  if (open.some(isAmong([...own, ...ofNames.filter(({ host }) => isIP(host))]))) return
+  const former = formerEndpoints(node, folder)
+  // A new port of this cluster comes before the delivery. So the old port of a host can still answer.
+  const isOldPort = (one: Endpoint) => isAmong(former)(one) && own.some(({ host }) => host === one.host)
+  if (endpoints.some(open.length ? isOldPort : isAmong([...former, ...ofHosts(namesOf)]))) return
+  return refused(
+    `${folder.user} on ${node.name} uses another etcd, which ${open.length ? 'still answers' : 'does not answer now'}`,
+    {
+      kind: open.length ? undefined : NEEDS_ADOPT,
+      because: `none of its endpoints is a host of ${state.name}. With new endpoints, the client would lose its keys`,
+      next: [
+        `in a drill, remove nodes from the inventory. If this cluster replaces that etcd, ${open.length ? 'stop that etcd, and ' : ''}add --adopt.`,
+        'If the endpoints reach this cluster through a proxy or NAT, replace them with the addresses of all members. Then run the same command again',
+      ],
+    },
+  )
 }

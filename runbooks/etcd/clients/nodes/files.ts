@@ -1,23 +1,20 @@
-import { dirname, join } from 'node:path'
-import { failed, type Problem, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
+import { join } from 'node:path'
+import { failed, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { textOf } from '../../../../lib/resources/local-files.ts'
-import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { protectOutput, secretWouldBeLogged } from '../../../../lib/ssh/sudo.ts'
 import { asWord, isPath } from '../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { linesOf } from '../../../../lib/util/text.ts'
-import { unsafeParts } from '../../cluster/directories.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
-import { LOGIN } from '../../inventory/formats.ts'
 import { balancerSsl, etcdDirectory, isInDirectory } from '../../inventory/paths.ts'
 import { inspectCertificate, readableCertificates } from '../../pki/certificate.ts'
-import { caEntry, localRecord } from '../../pki/local-record.ts'
+import { caEntry, recordFile } from '../../pki/local-record.ts'
 import type { ClientFolder } from '../access.ts'
-import { type InstalledFile, modeOf, tlsFiles } from '../installed-files.ts'
+import { type InstalledFile, modeOf } from '../installed-files.ts'
 import type { NodeFile } from './layout.ts'
-import { unknownLayout } from './programs.ts'
+import { unknownLayout } from './processes.ts'
 
 // The files of a folder on a node, and the paths that a delivery must not write.
 
@@ -46,15 +43,13 @@ export const realPath = async (node: Host, path?: string): Promise<string | unde
   return isPath(real) ? real : undefined
 }
 
-const recordOf = ({ cluster }: Host) => cluster.facts.derive('local record', () => localRecord(cluster))
+const recordOf = ({ cluster }: Host) => cluster.facts.derive('record file', () => recordFile(cluster))
 
 /** Whether the node has a certificate that this client has got from the runbooks. */
-export const hasOwnCertificate = async (
-  node: Host,
-  { user }: ClientFolder,
-  path: string,
-): Promise<boolean> => {
-  const serial = inspectCertificate((await readSmallFile(node, path)) ?? '')?.serial
+const hasOwnCertificate = async (node: Host, { user, certificate }: ClientFolder, path: string) => {
+  const serialOf = (pem = '') => inspectCertificate(pem)?.serial
+  const serial = serialOf(await readSmallFile(node, path))
+  if (serial && serial === serialOf(textOf(certificate))) return true
   return recordOf(node).some(one => one.kind === 'client' && one.name === user && one.serial === serial)
 }
 
@@ -86,11 +81,12 @@ const hasForeignCa = async (node: Host, folder: ClientFolder, path: string) => {
   return fingerprints(await readSmallFile(node, path)).some(one => !known.has(one))
 }
 
-/** Why the CA file, the certificate or the key must not go to these paths. */
+/** Why the CA file, the certificate or the key must not go to these paths. `own` matches the client's own `PROGRAM FLAG`. */
 export const otherUse = async (
   node: Host,
   folder: ClientFolder,
   paths: string[],
+  own?: RegExp,
 ): Promise<string | undefined> => {
   const [named, isForeign, ...real] = await Promise.all([
     node.output(sh`named_files || read_failed named_files`),
@@ -99,46 +95,34 @@ export const otherUse = async (
   ])
   if (real.includes(undefined)) return `a link leads ${paths[real.indexOf(undefined)]} to an unusual path`
   if (new Set(real).size < paths.length) return `${paths.join(', ')} are not separate files`
-  const own = real.find(path =>
+  const ofEtcd = real.find(path =>
     [etcdDirectory, balancerSsl.directory].some(one => isInDirectory(path ?? '', one)),
   )
-  if (own) return `${own} is in a directory of etcd or HAProxy`
+  if (ofEtcd) return `${ofEtcd} is in a directory of etcd or HAProxy`
   for (const line of linesOf(named)) {
     const [program, flag = '', path] = line.split(' ')
-    const isForThisClient =
-      folder.program === 'kubernetes' && program === 'kube-apiserver' && /^etcd-(ca|cert|key)file$/.test(flag)
-    if (path && real.includes(path) && !isForThisClient)
+    if (path && real.includes(path) && !own?.test(`${program} ${flag}`))
       return `${asWord(program)} also uses ${path}, as --${asWord(flag)}`
   }
   return isForeign ? `${paths[0]} has a CA that this cluster has never used` : undefined
 }
 
-/** @throws Problem exit 5 if a usual path of the folder's certificates has another use */
-export const requireNoOtherUse = async (node: Host, folder: ClientFolder): Promise<void> => {
-  const paths = tlsFiles(folder).map(({ path }) => path)
-  const because = await otherUse(node, folder, paths)
+/** @throws Problem exit 5 if a path of these certificates has another use */
+export const requireNoOtherUse = async (
+  node: Host,
+  folder: ClientFolder,
+  files: InstalledFile[],
+  own?: RegExp,
+): Promise<void> => {
+  const because = await otherUse(
+    node,
+    folder,
+    files.map(({ path }) => path),
+    own,
+  )
   if (!because) return
   throw refused(`The files of ${folder.user} would replace a file with another use on ${node.name}`, {
     because,
     next: `${folder.program ? 'give that other use its own copy at another path' : `choose another directory for ${folder.user}`}. Then run the same command again`,
-  })
-}
-
-/** A user who controls a directory could redirect root's writes with a link. */
-export const unsafeParent = async (node: Host, files: NodeFile[]): Promise<Problem | undefined> => {
-  const directories = [...new Set(files.map(({ path }) => dirname(path)))]
-  const [part] = (await Promise.all(directories.map(path => unsafeParts(node, path, [])))).flat()
-  if (!part) return
-  const { type, owner = '' } = (await node.file(part)) ?? {}
-  const giveToRoot = owner === 'root' ? '' : `chown root:$(id -gn ${owner}) ${part} && `
-  return refused(`A user other than root can change ${asWord(part)} on ${node.name}`, {
-    because: "root writes the client's files below it, and that user could redirect the writes with a link",
-    next:
-      type === 'directory' && isPath(part) && LOGIN.test(owner)
-        ? [
-            'if the client only reads there, give the directory to root. Then run the same command again:',
-            onHost(node, `${giveToRoot}chmod g=rx,o-w ${part}`),
-          ]
-        : 'replace it with a directory of root. Then run the same command again',
   })
 }

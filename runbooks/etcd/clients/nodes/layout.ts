@@ -1,17 +1,24 @@
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Attributes } from '../../../../lib/resources/files.ts'
+import type { Change } from '../../../../lib/steps/ensure.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
+import type { Service } from '../../../../lib/steps/rolling-restart.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
 import type { Content, Script } from '../../../../lib/steps/script.ts'
 import type { ClientFolder } from '../access.ts'
 
 /** A file that a node must have. */
 export type NodeFile = Partial<Attributes> & {
   path: string
+  /** The link that leads to `path`, if the program names the file by a link. */
+  link?: string
   content: Content
   /** For the plan, if the run edits only a part of the file. */
   how?: string
   /** The old file is not a copy from the folder, so it is kept as .before. */
   keepsCopy?: boolean
+  /** The processes already have what this new file stands for. So it is dated before their start. */
+  isLoaded?: boolean
   /** Only --adopt replaces the old file. */
   isUnmanaged?: boolean
 }
@@ -19,9 +26,11 @@ export type NodeFile = Partial<Attributes> & {
 /** A process that must restart when one of its `startupFiles` changes. */
 export type Process = {
   name: string
-  /** Undefined if it is stopped. It then stays stopped. */
+  /** Undefined if it does not run. It then stays stopped, unless it `isCrashing`. */
   pid?: string
-  /** It has crashed, so new files may be the cure. */
+  /** Its supervisor keeps starting it, so new files may be the cure. */
+  isCrashing?: boolean
+  /** A stop can also leave a unit as failed. So it starts only if a delivery has caused that state. */
   hasFailed?: boolean
   startupFiles: string[]
   /** A file that others edit too. Only a change by the delivery causes a restart. */
@@ -30,40 +39,54 @@ export type Process = {
   restart: Script
 }
 
-/** A node's place in its Patroni cluster. */
-export type PatroniNode = {
-  /** Namespace and scope: `/service/main/`. */
-  prefix: string
-  name: string
-  unit: string
-  /** The number of its vip-managers. */
-  vipManagers: number
-  runsPostgres: boolean
-  /** Whether it has noticed a pause. It keeps that pause while it cannot reach etcd. */
-  remembersPause: boolean
-  /** Whether PostgreSQL is set up to stream from another node. A primary that has lost etcd is not. */
-  hasUpstream: boolean
-  /** The address of that node. Undefined if it cannot be read, although `hasUpstream` is then true. */
-  upstream?: string | undefined
-}
-
 /** What a client needs on one node. */
 export type Layout = {
+  /** The account of the client. */
+  user: string
+  /** The second file is the certificate. */
   files: NodeFile[]
   /** In the order of their restarts. */
   processes: Process[]
-  /** Tests the new files before the restarts. */
+  /** Tests the files, without the running client. */
   test?: Script
-  /** Tests the client after the restarts. */
-  check?: Script
+  /** Tests the running client, for up to so many seconds. */
+  check?: (seconds: number) => Script
   /** The endpoints that the client has now, as URLs or as `host:port`. */
   endpoints: string[]
   /** The client does not work now, so its restart harms nothing. */
   isDown?: boolean
   /** What the operator must do after the delivery. */
   leftToDo?: Problem
-  patroni?: PatroniNode
+  /** Its name in the keys of its program. */
+  identity?: { prefix: string; name: string }
+  /** Whether it must get its files after all other nodes, as a primary must. */
+  isLast?: () => Promise<boolean>
+  /** Prepares these restarts, and returns their checks. `others` reads the other nodes of the client. */
+  beforeRestarts?: (
+    run: Run,
+    restarts: Process[],
+    others: () => Promise<NodeState[]>,
+  ) => Promise<Partial<Service>>
 }
 
 /** Reads a node. `isResumed`: a run was killed before it had verified this node. @throws Problem if a delivery would not be safe */
 export type LayoutOf = (node: Host, folder: ClientFolder, isResumed: boolean) => Promise<Layout>
+
+/** How a node differs from the folder. */
+export type Delivery = Layout & {
+  changes: Change[]
+  /** The paths that root changes. A rollback restores only these, and those that their own user has kept. */
+  ownPaths: string[]
+  /** The processes that restart with these changes. */
+  restarts: Process[]
+}
+
+/** A node has either its delivery, or the problem that prevents it. */
+export type NodeState = {
+  node: Host
+  folder: ClientFolder
+  /** A run was killed before it had verified this node. */
+  isResumed?: boolean
+  delivery?: Delivery
+  problem?: Problem
+}

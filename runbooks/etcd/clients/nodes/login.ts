@@ -1,32 +1,41 @@
 import { failed, type Problem, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import { inspect, serving } from '../../cluster/state.ts'
-import { type ClientFolder, usesGateway } from '../access.ts'
+import { type ClientFolder, secondUser, usesGateway } from '../access.ts'
 import { acceptsPassword } from '../passwords.ts'
-import { isAuthEnabled, readUsersAndRoles } from '../users.ts'
+import { hasUser, isAuthEnabled } from '../users.ts'
 import { folderText } from './files.ts'
 
 // A folder can be ahead of etcd. Only 13-client-access creates its user, sets its password, and switches authentication on.
 
-const readAuth = async (cluster: Cluster) => {
+export type Login = { username: string; password: string }
+
+/** `isOn` is also true after the earlier steps of a dry run. */
+export const readAuth = async (cluster: Cluster) => {
   const [member] = serving(await inspect(cluster))
   const isOn = member && (await isAuthEnabled(member))
-  if (isOn !== undefined) return { member: member!, isOn }
-  throw failed('Cannot read whether authentication is on', { next: runbookCommand('status') })
+  if (isOn === undefined)
+    throw failed('Cannot read whether authentication is on', { next: runbookCommand('status') })
+  return { member: member!, isOn: isOn || member!.wouldChange('authentication'), checksPasswords: isOn }
 }
 
-/** Whether authentication is on, or would be after the earlier steps of a dry run. */
-export const needsLogin = async (cluster: Cluster): Promise<boolean> =>
-  cluster.isAuthPlanned || (await readAuth(cluster)).isOn
-
-/** The password of the folder. Undefined while etcd rejects it: the node then keeps its `current` login. */
-export const usablePassword = async (cluster: Cluster, folder: ClientFolder, current: unknown) => {
+/** The client's user or its second user, if it has the password of the folder. Undefined if neither has: the node then keeps its `current` login. */
+export const usableLogin = async (
+  cluster: Cluster,
+  folder: ClientFolder,
+  current: { username?: unknown; password?: unknown },
+): Promise<Login | undefined> => {
   const password = folderText(cluster, folder, 'password').trim()
-  if (password === current) return password
-  const { member, isOn } = await readAuth(cluster)
-  const isUsable =
-    !isOn || member.wouldChange(`user ${folder.user}`) || (await acceptsPassword(member, folder))
-  return isUsable ? password : undefined
+  if (current.username === folder.user && current.password === password)
+    return { username: folder.user, password }
+  const { member, checksPasswords } = await readAuth(cluster)
+  for (const username of [folder.user, secondUser(folder.user)])
+    if (
+      !checksPasswords ||
+      member.wouldChange(`user ${username}`) ||
+      (await acceptsPassword(member, folder, username))
+    )
+      return { username, password }
 }
 
 const setUp = (message: string) =>
@@ -39,7 +48,7 @@ export const passwordNotSet = ({ user }: ClientFolder): Problem =>
 /** A certificate without a user would lock the client out. */
 export const missingUser = async (cluster: Cluster, { user, access }: ClientFolder) => {
   if (usesGateway(access)) return
-  const { member, isOn } = await readAuth(cluster)
-  if (!isOn || member.wouldChange(`user ${user}`) || (await readUsersAndRoles(member)).users.has(user)) return
+  const { member, checksPasswords } = await readAuth(cluster)
+  if (!checksPasswords || member.wouldChange(`user ${user}`) || (await hasUser(member, user))) return
   return setUp(`Authentication is on, and etcd has no user ${user} yet`)
 }

@@ -8,9 +8,9 @@ import { listed } from '../../../../lib/util/text.ts'
 import { environmentValue } from '../../config/formats.ts'
 import { yaml } from '../../config/yaml.ts'
 import { LOGIN } from '../../inventory/formats.ts'
-import { readSmallFile } from './files.ts'
+import { readSmallFile, realPath } from './files.ts'
 import type { NodeFile } from './layout.ts'
-import { unknownLayout } from './programs.ts'
+import { unknownLayout } from './processes.ts'
 
 // Edits single settings in another program's file. All other lines stay, byte for byte.
 
@@ -19,7 +19,7 @@ export type Edits = Record<string, string | string[] | undefined>
 export type Values = Record<string, unknown>
 
 /** A file with settings. `text` can have passwords. */
-export type SettingsFile = { path: string; text: string; values: Values }
+export type SettingsFile = { path: string; link?: string; text: string; values: Values }
 
 /** PyYAML and Go read YAML 1.1, where `on` and `0600` are not texts. */
 const OPTIONS = { version: '1.1', uniqueKeys: false, logLevel: 'error' } as const
@@ -45,13 +45,15 @@ export const parseEnvironment = (text: string): Values =>
     ]),
   )
 
-/** @throws Problem if the file is missing, or if an edit could not write it back as it is */
-export const readSettings = async (node: Host, path: string, parse: (text: string) => Values | undefined) => {
+/** Follows links. @throws Problem if the file is missing, or if an edit could not write it back as it is */
+export const readSettings = async (node: Host, link: string, parse: (text: string) => Values | undefined) => {
+  const path = await realPath(node, link)
+  if (!path) throw unknownLayout('a file with settings has an unusual path')
   const [text, found] = await Promise.all([readSmallFile(node, path), node.file(path)])
   if (text === undefined) throw unknownLayout(`${path} does not exist`)
   const values = sha256(text) === found?.sha256 ? parse(text) : undefined
   if (!values) throw unknownLayout(`${path} is not valid, or is not in UTF-8`)
-  return { path, text, values } satisfies SettingsFile
+  return { path, link, text, values } satisfies SettingsFile
 }
 
 const withEdits = (values: Values, edits: Edits): Values =>
@@ -137,7 +139,7 @@ export const editEnvironment = ({ path, text, values }: SettingsFile, edits: Rec
 /** The edited file. It keeps its owner and mode. But with a password, only the program's group replaces “all users”. */
 export const settingsFile = async (
   node: Host,
-  path: string,
+  { path, link }: SettingsFile,
   { text, keys }: { text: string; keys: string[] },
   { group: ownGroup, hasPassword }: { group: string; hasPassword: boolean },
 ): Promise<NodeFile> => {
@@ -147,6 +149,7 @@ export const settingsFile = async (
   const isExposed = hasPassword && !mode.endsWith('0')
   return {
     path,
+    link,
     content: new Secret(text),
     owner,
     ...(isExposed ? { group: ownGroup, mode: '0640' } : { group, mode }),

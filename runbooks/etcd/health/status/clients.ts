@@ -3,8 +3,14 @@ import { basename, join } from 'node:path'
 import { runbookCommand } from '../../../../lib/errors/problem.ts'
 import { textOf } from '../../../../lib/resources/local-files.ts'
 import { attempt } from '../../../../lib/util/functions.ts'
-import { type ClientFolder, clientFolders, hasNodes, versionsInUse } from '../../clients/access.ts'
-import { confirmHandOut, folderNames } from '../../clients/update-folders.ts'
+import {
+  type ClientFolder,
+  clientFolders,
+  folderNames,
+  hasNodes,
+  versionsInUse,
+} from '../../clients/access.ts'
+import { confirmHandOut } from '../../clients/update-folders.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { hasProvidedCertificates, isExternalCa } from '../../pki/ca.ts'
 import { daysLeft, inspectCertificate } from '../../pki/certificate.ts'

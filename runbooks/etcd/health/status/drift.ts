@@ -102,10 +102,9 @@ export function* versions({ state, members, otherMinor, hasAuth }: ClusterReadin
 }
 
 /** Authentication is off although the inventory asks for it, or its state cannot be read. */
-export function* authentication({ state, missingAuth, hasAuth, lockedOut }: ClusterReading): Findings {
+export function* authentication({ state, missingAuth, hasAuth }: ClusterReading): Findings {
   const level = hasAuth === false && wantsAuth(state) ? fail : warn
   if (missingAuth) yield level(missingAuth.kind!, missingAuth.message, missingAuth.details.next)
-  if (lockedOut) yield fail('locked-out', lockedOut.message, lockedOut.details.next)
 }
 
 /** Access that the inventory does not give. Next to an old PKI directory, the inventory probably lacks a colleague's additions. */

@@ -1,16 +1,11 @@
-import { runbookCommand, toProblem } from '../../../../lib/errors/problem.ts'
+import { runbookCommand } from '../../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import { listedFew } from '../../../../lib/util/text.ts'
-import {
-  foldersWithNodes,
-  isOutdated,
-  type NodeState,
-  obstacleOf,
-  readNodes,
-} from '../../clients/nodes/delivery.ts'
-import { unlistedNodes } from '../../clients/nodes/ready.ts'
-import { ownPauses } from '../../clients/pause.ts'
-import { inspect, serving } from '../../cluster/state.ts'
+import { foldersWithNodes, isOutdated, obstacleOf, readNodes } from '../../clients/nodes/delivery.ts'
+import type { NodeState } from '../../clients/nodes/layout.ts'
+import { changedNodes, describeNodes } from '../../clients/nodes/record.ts'
+import { askPrograms } from '../../clients/programs/index.ts'
+import { type ClusterState, inspect, serving } from '../../cluster/state.ts'
 import { type Findings, fail } from '../finding.ts'
 import type { Finding } from './table.ts'
 
@@ -37,31 +32,21 @@ function* findingsOn(state: NodeState): Findings {
   }
 }
 
-/** A node that cannot be read has its own finding, and may be the missing one. */
-async function unlisted(cluster: Cluster, nodes: NodeState[]): Promise<Finding[]> {
-  if (nodes.some(({ problem, folder }) => problem && folder.program === 'patroni')) return []
-  const prefixes = new Set(nodes.flatMap(({ delivery }) => delivery?.patroni?.prefix ?? []))
-  const problems = await Promise.all([...prefixes].map(one => unlistedNodes(cluster, one).catch(toProblem)))
-  return problems.flatMap(one => (one ? fail('node-undeliverable', one.message, one.details.next) : []))
-}
+/** Without etcd, it is unknown which login a node needs. */
+const nodesOf = async (cluster: Cluster) =>
+  foldersWithNodes(cluster).length && serving(await inspect(cluster)).length ? readNodes(cluster) : []
 
-/** The nodes that do not use their client's folder, and the pauses that a run has left. */
+/** The nodes that do not use their client's folder, and those that the inventory no longer lists. */
 export async function nodeFindings(cluster: Cluster): Promise<Finding[]> {
-  const pauses = await ownPauses(cluster).catch(error => toProblem(error))
-  // Without etcd, it is unknown which login a node needs.
-  const nodes =
-    foldersWithNodes(cluster).length && serving(await inspect(cluster)).length ? await readNodes(cluster) : []
+  const [nodes, { leaving }] = await Promise.all([nodesOf(cluster), changedNodes(cluster)])
+  const removed = `${describeNodes(leaving)} can still connect, although the inventory lists no such node`
   return [
     ...nodes.flatMap(state => [...findingsOn(state)]),
-    ...(await unlisted(cluster, nodes)),
-    ...(Array.isArray(pauses)
-      ? pauses.map(prefix =>
-          fail(
-            'patroni-paused-by-run',
-            `A run has paused Patroni (${prefix}), so PostgreSQL has no automatic failover`,
-            ['if that run has ended, run it again. Or end its pause with:', DELIVER],
-          ),
-        )
-      : [fail('unreadable', pauses.message)]),
+    ...(leaving.length
+      ? [fail('removed-node', removed, ['if your inventory is current, end that access:', DELIVER])]
+      : []),
   ]
 }
+
+export const programFindings = (state: ClusterState) =>
+  askPrograms(({ findings }) => findings?.(state, () => nodesOf(state)))

@@ -19,8 +19,9 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
   const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
   const passwords = new Map<string, string>()
   /** Without a password in the folder, a run can only try the former password. */
-  const sent = (client: string) => attempt(() => passwordOf(client)) ?? passwords.get(client)
-  const scan = { keys: {} as Record<string, unknown>, timesOut: false, watchStreams: '0' }
+  const sent = (client: string) =>
+    attempt(() => passwordOf(client.replace('+next', ''))) ?? passwords.get(client)
+  const scan = { keys: {} as Record<string, unknown>, timesOut: false }
   const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
     'user delete': name => [etcd.users.delete(name), passwords.delete(name)],
     'user grant-role': (name, role) => etcd.users.get(name)!.push(role!),
@@ -68,7 +69,6 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
       if (script.startsWith('auth_state')) return etcd.on ? 'on' : 'off'
       if (script.startsWith('client_keys'))
         return [...Object.keys(scan.keys), scan.timesOut ? 'incomplete' : 'complete'].join('\n')
-      if (script.includes('watch_stream_total')) return scan.watchStreams
       if (script.startsWith('patroni_')) return patroniAnswer(scan.keys, script)
       if (!script.startsWith('users_and_roles')) return undefined
       const types = ['read', 'write', 'readwrite']

@@ -14,7 +14,7 @@ import { checkPki, isPkiCopyOutdated } from '../../../../runbooks/etcd/backup/re
 import { lastCopyOf } from '../../../../runbooks/etcd/backup/restic/service.ts'
 import { snapshotAt } from '../../../../runbooks/etcd/backup/snapshot.ts'
 import { clientFolders, removedClients, revokedClients } from '../../../../runbooks/etcd/clients/access.ts'
-import { findPatroniOn } from '../../../../runbooks/etcd/clients/nodes/find-patroni.ts'
+import { findPatroniOn } from '../../../../runbooks/etcd/clients/programs/patroni/find.ts'
 import { lastRestore, readMarker } from '../../../../runbooks/etcd/cluster/marker.ts'
 import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'

@@ -17,14 +17,8 @@ const RUNNING_PATRONI = {
 type Site = Awaited<ReturnType<typeof site>>
 
 const CAUSES: [RegExp, (site: Site) => unknown][] = [
-  [
-    /^vip-manager/,
-    ({ etcd, scan }) => {
-      etcd.on = false
-      scan.watchStreams = '2'
-    },
-  ],
-  [/before its password/, ({ directory }) => writeFileSync(`${directory}/access/pg-main/password`, 'new')],
+  [/^vip-manager/, ({ etcd }) => Object.assign(etcd, { on: false })],
+  [/must be paused/, ({ directory }) => writeFileSync(`${directory}/access/pg-main/password`, 'new')],
   [/keys of Kubernetes/, ({ demo }) => Object.assign(demo.access!, { staging: CLIENTS['production'] })],
 ]
 

@@ -7,6 +7,7 @@ import pki from '../../../../runbooks/05-pki.ts'
 import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
+import { NAMESPACE } from '../../../../runbooks/etcd/clients/programs/patroni/search.ts'
 import { findPrefixes } from '../../../../runbooks/etcd/clients/search.ts'
 import { readUsersAndRoles } from '../../../../runbooks/etcd/clients/users.ts'
 import { recordFile } from '../../../../runbooks/etcd/pki/local-record.ts'
@@ -136,12 +137,14 @@ test('many namespaces are searched in several scripts, and the search is incompl
     return false
   })
   await w.run(async ({ members }) => {
-    const { patroni, unread } = await findPrefixes(members[0]!)
-    assert.deepEqual([patroni, unread, sizes], [['/pg-0/main/'], undefined, [199, 200, 51]])
+    const { prefixes, unread } = await findPrefixes(members[0]!, NAMESPACE.prefixesIn)
+    assert.deepEqual([prefixes, unread, sizes], [['/pg-0/main/'], undefined, [199, 200, 51]])
   })
   w.failReads((_, script) => {
     scan.timesOut = script.includes('/pg-0/')
     return false
   })
-  await w.run(async ({ members }) => assert.ok((await findPrefixes(members[0]!)).unread))
+  await w.run(async ({ members }) =>
+    assert.ok((await findPrefixes(members[0]!, NAMESPACE.prefixesIn)).unread),
+  )
 })

@@ -6,7 +6,7 @@ import { parentDirectory } from '../../../../runbooks/03-datadir.ts'
 import { copyServiceResources } from '../../../../runbooks/etcd/backup/restic/service.ts'
 import { brokenClients } from '../../../../runbooks/etcd/clients/local-clients.ts'
 import { withPossiblePassword, withRejectedPassword } from '../../../../runbooks/etcd/clients/passwords.ts'
-import { countWatchStreams, lockedOutWatcher } from '../../../../runbooks/etcd/clients/watchers.ts'
+import { lockedOutWatcher } from '../../../../runbooks/etcd/clients/programs/patroni/findings.ts'
 import { conflictingSettings } from '../../../../runbooks/etcd/cluster/conflicting-settings.ts'
 import { isAheadOf } from '../../../../runbooks/etcd/cluster/data-comparison.ts'
 import { hasStaleUnit } from '../../../../runbooks/etcd/cluster/harmful-settings.ts'
@@ -42,7 +42,7 @@ export const RARE_ANSWERS = {
   'etcd1 text /var/lib/etcd-runbooks/clients': '{"clients":["patroni","app.service"]}',
   'unit app.service': { ActiveState: 'active', MainPID: '9' },
   connected_programs: 'patroni',
-  ...pick('look_up_srv', 'resolve_names', 'users_and_roles', 'watch_stream_total', 'refused_requests'),
+  ...pick('look_up_srv', 'resolve_names', 'users_and_roles', 'refused_requests'),
   login_error: '',
   'getent ahosts etcd1': '10.0.0.11',
   'getent ahosts etcd2': '10.0.0.12',
@@ -100,7 +100,6 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   }),
   hasConnections(member),
   detectClients(member),
-  countWatchStreams(member.cluster),
   lockedOutWatcher({ ...member.cluster, access: { pg: { ...GATEWAY_CLIENT.crm, patroni: '/service/' } } }),
   allProblems(brokenClients(member.cluster)),
   withRejectedPassword(like(member, { cluster: { ...member.cluster, access: GATEWAY_CLIENT } })),

@@ -22,7 +22,6 @@ export const SAMPLES: Record<string, string> = {
   SSH_CONNECTION: 'connection 10.0.7.1 40000 10.0.0.11 22\nport 22',
   'output connected': '10.0.9.1:40000',
   program_sockets: '10.0.0.11:40000',
-  watch_stream_total: '1',
   refused_requests: '1',
   probe_ports: '10.0.0.12/2380 filtered',
   probe_etcd: 'port 10.0.0.11:2379 485454502f312e3020323030,16\nfsyncs 0',

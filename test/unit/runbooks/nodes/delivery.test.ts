@@ -38,7 +38,7 @@ describe('A delivery', () => {
       parseYaml(s.inFolder('pg', 'patroni.yml'))!['etcd3'],
     )
     assert.deepEqual(parseEnvironment(s.textOn('pg1', VIP_FILE)!), {
-      ...{ VIP_KEY: '/service/main/leader', VIP_TYPE: 'etcd' },
+      ...{ VIP_KEY: '/service/main/leader', VIP_TYPE: 'etcd3' },
       ...parseEnvironment(s.inFolder('pg', 'vip-manager.env')),
     })
     assert.equal(await s.run(ACCESS), 0)
@@ -69,11 +69,15 @@ describe('A delivery', () => {
     const plan = JSON.stringify(s.w.events)
     assert.match(
       plan,
-      /Pause Patroni.*10\.0\.0\.43.*update etcd3\.password.*systemctl restart patroni@17-main/,
+      /Pause Patroni.*10\.0\.0\.43.*update etcd3\.username and etcd3\.password.*systemctl restart patroni@17-main/,
     )
 
     await s.run(ACCESS)
-    assert.deepEqual(s.actions(/user delete/), IN_PAUSE.toSpliced(1, 0, 'user delete'))
+    const restarts = IN_PAUSE.slice(1, -1)
+    assert.deepEqual(s.actions(/user (add pg\+next|delete \S+)/), [
+      ...['user add pg+next', 'txn', ...restarts],
+      ...['user delete pg', ...restarts, 'user delete pg+next', 'txn'],
+    ])
     assert.doesNotMatch(plan + JSON.stringify([s.w.events, s.w.scripts]), /another-password/)
     assertUnharmed(s)
   })
@@ -82,9 +86,9 @@ describe('A delivery', () => {
     const s = await siteAt()
     const old = s.textOn('app1', CERTIFICATE)
     rejectNewFiles(s.on('app1'))
-    s.revoke('billing')
+    s.skipDays(300)
     s.dropEndpoint()
-    const { exit, text } = await s.fails(ACCESS)
+    const { exit, text } = await s.fails(ACCESS, ONE_YEAR)
     assert.equal(exit, 1)
     assert.match(text, /app1 did not accept the change\napp1 is rolled back and healthy; app2 unchanged/)
     assert.deepEqual([s.textOn('app1', CERTIFICATE), s.textOn('app2', CERTIFICATE)], [old, old])

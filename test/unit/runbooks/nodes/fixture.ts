@@ -51,9 +51,9 @@ export const newSite = (settings = SETTINGS) => {
       return { exit: error.exit, text: named(adviceText([error.message, because, state, next])) }
     },
     /** A run takes the simulation's kill for the failure of a node. But no later command has an effect. */
-    kill: async (commands: number, command: string) => {
+    kill: async (commands: number, command: string, edit?: Settings) => {
       w.killAfter(commands)
-      await assert.rejects(run(command))
+      await assert.rejects(run(command, edit))
       w.killAfter(Number.POSITIVE_INFINITY)
       return `killed after ${commands} commands: ${w.log.at(-1)}`
     },
@@ -73,7 +73,8 @@ export const newSite = (settings = SETTINGS) => {
       }),
     inFolder: (client: string, name: string) => readFileSync(local(`access/${client}/${name}`), 'utf8'),
     textOn: (name: NodeName, path: string) => on(name).files.get(path)?.text,
-    newPassword: () => writeFileSync(local('access/pg/password'), 'another-password\n'),
+    newPassword: (password = 'another-password', client = 'pg') =>
+      writeFileSync(local(`access/${client}/password`), `${password}\n`),
     revoke: (client: string) =>
       cpSync(local(`access/${client}/${client}.crt`), local(`revoked/${client}.crt`)),
     /** The next delivery must restart Patroni on both nodes. */

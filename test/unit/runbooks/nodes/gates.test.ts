@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { rejectNewFiles } from '../../simulation/nodes.ts'
-import { PATRONI_FILE } from '../../simulation/patroni.ts'
 import { ACCESS, ADDRESSES, assertUnharmed, IN_PAUSE, newSite, type Site, SWAP, siteAt } from './fixture.ts'
 
 // The steps that cut off a client with old files. The nodes replace the operator's --clients-updated.
@@ -14,8 +13,7 @@ test('06-tls ends plain http only after every node uses https', async () => {
   const servingHttp = () => s.flags().filter(flags => /http:/.test(flags['listen-client-urls']!)).length
   s.turnOff('app2')
   assert.match((await s.fails('06-tls')).text, /app2.*the members still serve plain http/s)
-  assert.equal(servingHttp(), 3)
-  assert.match(s.textOn('pg1', PATRONI_FILE)!, /protocol: https/)
+  assert.deepEqual([servingHttp(), s.w.log], [3, []])
   s.w.off.clear()
   await s.run('06-tls')
   assert.equal(servingHttp(), 0)
@@ -63,7 +61,10 @@ test('12-rotate-certificates --finish needs no flag, and waits for a node that i
   assert.equal(trusted(), 2)
   assert.match(JSON.stringify(s.w.next()), /"--finish"]/)
   s.turnOff('app2')
-  assert.match((await s.fails('12-rotate-certificates --finish')).text, /may cut off billing\n.*app2/)
+  assert.match(
+    (await s.fails('12-rotate-certificates --finish')).text,
+    /app2.*the old client CA is still trusted/s,
+  )
   assert.equal(trusted(), 2)
   s.w.off.clear()
   await s.run('12-rotate-certificates --finish')
@@ -89,20 +90,13 @@ describe('13-client-access', () => {
 
   test('switches authentication on in a pause, without a flag', async () => {
     const s = await siteAt('withoutAuth')
-    // Both Patronis and both vip-managers watch.
-    s.w.forge(({ name }, query, honest) =>
-      name === 'etcd1' && query.includes('watch_stream_total') ? '4' : honest,
-    )
-    // An old Patroni does not start with a password while authentication is off.
-    s.w.onRequest(() => assert.ok(s.users.etcd.on || !s.textOn('pg2', PATRONI_FILE)!.includes('password')))
     await s.run(ACCESS)
     const restarts = IN_PAUSE.slice(1, -1)
-    assert.deepEqual(s.actions(/auth enable/).slice(2), [
-      'txn',
-      ...restarts,
-      'auth enable',
-      ...restarts,
-      'txn',
+    // An old Patroni does not start with a password while authentication is off. So it only reloads.
+    const reloads = ['HUP', 'HUP']
+    assert.deepEqual(s.actions(/auth enable|HUP/).slice(2), [
+      ...['txn', ...restarts, ...reloads],
+      ...['auth enable', ...restarts, 'txn'],
     ])
     assertUnharmed(s)
   })
@@ -121,15 +115,13 @@ describe('13-client-access', () => {
     assert.ok(!s.users.etcd.on)
 
     s = await siteAt()
+    s.patroni.set('members/pg3', '{"pause":true}', 99)
     s.newPassword()
-    assert.match(
-      (await s.fails(ACCESS, ONLY_PRIMARY)).text,
-      /also runs as pg2.*the old passwords still work/s,
-    )
+    assert.match((await s.fails(ACCESS)).text, /also runs as pg3.*the old passwords still work/s)
     assert.deepEqual(s.actions(/user delete/), [])
 
-    await s.run(`${ACCESS} --allow-downtime`, ONLY_PRIMARY)
-    assert.deepEqual(s.actions(/user delete/).slice(0, 3), ['txn', 'user delete', 'pg1 restart patroni'])
+    await s.run(`${ACCESS} --now`)
+    assert.deepEqual(s.actions(/user delete/).slice(0, 3), ['txn', 'user delete', 'pg2 restart patroni'])
     assertUnharmed(s)
   })
 })

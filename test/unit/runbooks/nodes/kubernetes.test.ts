@@ -41,7 +41,7 @@ describe('kube-apiserver', () => {
       setFlag(s, name, 'etcd-servers', 'https://10.0.0.99:2379')
       s.on(name).worksOnlyWith = 'other endpoints'
     }
-    const { exit, text } = await s.fails(ACCESS)
+    const { exit, text } = await s.fails(`${ACCESS} --adopt`)
     assert.match(
       text,
       /app1 needs other flags.*app2 needs other flags.*--etcd-servers=https:\/\/10.0.0.11:2379,/s,

@@ -115,7 +115,7 @@ describe("Patroni's pause", () => {
       s.patroni.state.otherKeys[`/service/a/${key}`] = {}
     s.revoke('pg')
     await s.run(ACCESS)
-    assert.deepEqual(s.actions(/(?<=^etcd1: )close_connections/).slice(0, 2), ['txn', 'close_connections'])
+    assert.deepEqual(s.actions(/(?<=^etcd1: )close_connections/).slice(2, 4), ['txn', 'close_connections'])
     assertUnharmed(s)
   })
 
@@ -129,9 +129,9 @@ describe("Patroni's pause", () => {
     s.w.onRequest((_, { text }) => void (/ txn|^close_connections/m.test(text) && times.push(Date.now())))
     await s.run(ACCESS)
     const actions = s.actions(/(?<=^etcd1: )close_connections/)
-    assert.deepEqual(actions.slice(0, 5), ['txn', 'txn', 'txn', 'txn', 'close_connections'])
+    assert.deepEqual(actions.slice(2, 7), ['txn', 'txn', 'txn', 'txn', 'close_connections'])
     assert.equal(Math.round((times[4]! - times[0]!) / 60_000), 1)
-    assert.equal(JSON.stringify(s.w.events).match(/on pg9\. The revocation can demote/g)?.length, 3)
+    assert.equal(JSON.stringify(s.w.events).match(/on pg9\. The run can demote/g)?.length, 3)
     assertUnharmed(s)
   })
 
@@ -159,10 +159,10 @@ describe("Patroni's pause", () => {
     s.revoke('pg')
     await s.run(ACCESS)
     assert.deepEqual(s.actions(/(?<=^etcd1: )close_connections/), [
-      'txn',
-      'close_connections',
       'pg2 restart vip-manager',
       'pg1 restart vip-manager',
+      'txn',
+      'close_connections',
       'txn',
     ])
     assertUnharmed(s)

@@ -25,7 +25,18 @@ const order = (primary: string, replica: string) => [
   ...[`${primary} start patroni`, `${replica} start patroni`],
   ...[`${replica} restart vip-manager`, `${primary} restart vip-manager`],
 ]
-const actionsOf = (s: Site) => s.actions(/(?<=^etcd1: )exchange_data|del \S+main\/leader$/)
+const actionsOf = (s: Site) =>
+  s.actions(/(?<=^etcd1: )exchange_data|del \S+main\/leader$/).filter(one => !one.includes('billing'))
+
+test('A restore restarts each unit that runs', async () => {
+  const s = await withBackup()
+  s.on('app2').files.delete(`active ${UNITS.billing}`)
+  await s.run(RESTORE)
+  assert.deepEqual(
+    s.actions().filter(one => one.includes('billing')),
+    ['app1 restart billing'],
+  )
+})
 
 describe('A restore under Patroni', () => {
   test('stops the replica first, and starts it after the last primary leads', async () => {
@@ -66,6 +77,13 @@ describe('A restore under Patroni', () => {
     const { text } = await s.fails(RESTORE, { 'access.pg': { patroni: '/service/', nodes: [ADDRESSES.pg1] } })
     assert.match(text, /still runs a replica on pg2/)
     assert.deepEqual(actionsOf(s), [])
+  })
+
+  test('starts no node if the snapshot shows a replica that the inventory lacks', async () => {
+    const s = await withoutEtcd()
+    s.w.onRequest((_, { text }) => text.includes('exchange_data') && s.patroni.set('members/pg3', '{}', 99))
+    assert.match((await s.fails(RESTORE)).text, /pg3/)
+    assert.doesNotMatch(actionsOf(s).join(), /start patroni/)
   })
 
   test('starts no replica if the last primary does not lead', async () => {

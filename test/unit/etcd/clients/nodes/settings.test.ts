@@ -253,7 +253,7 @@ test('A file keeps its owner and mode, unless all users could read a password', 
     const node = await nodeWith('', { mode, owner: 'admin', group: 'staff' })
     const file = await settingsFile(
       node,
-      '/a.yml',
+      { path: '/a.yml', text: '', values: {} },
       { text: '', keys: [] },
       { group: 'postgres', hasPassword },
     )

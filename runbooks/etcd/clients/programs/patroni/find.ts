@@ -1,18 +1,20 @@
 import { posix } from 'node:path'
-import { paste, refused } from '../../../../lib/errors/problem.ts'
-import { isPath, parseJson } from '../../../../lib/steps/answers.ts'
-import type { Host } from '../../../../lib/steps/host.ts'
-import { sh } from '../../../../lib/steps/script.ts'
-import { linesOf } from '../../../../lib/util/text.ts'
-import { UNIT_NAME } from '../../cluster/dependent-units.ts'
-import { LOGIN } from '../../inventory/formats.ts'
-import { stateDirectory } from '../../inventory/paths.ts'
-import type { ClientFolder } from '../access.ts'
-import { accessLine, leadsTo } from '../namespace.ts'
-import { isPlainPrefix } from '../search.ts'
-import { readSmallFile, realPath } from './files.ts'
-import { findPrograms, type Program, unknownLayout } from './programs.ts'
-import { asValues, parseYaml, readSettings, type Values } from './settings.ts'
+import { paste, refused } from '../../../../../lib/errors/problem.ts'
+import { isPath, parseJson } from '../../../../../lib/steps/answers.ts'
+import type { Host } from '../../../../../lib/steps/host.ts'
+import { sh } from '../../../../../lib/steps/script.ts'
+import { linesOf } from '../../../../../lib/util/text.ts'
+import { UNIT_NAME } from '../../../cluster/dependent-units.ts'
+import { LOGIN } from '../../../inventory/formats.ts'
+import { stateDirectory } from '../../../inventory/paths.ts'
+import type { ClientFolder } from '../../access.ts'
+import { entriesIn } from '../../nodes/endpoints.ts'
+import { readSmallFile } from '../../nodes/files.ts'
+import { findPrograms, type RunningProgram, unknownLayout } from '../../nodes/processes.ts'
+import { asValues, parseYaml, readSettings, type Values } from '../../nodes/settings.ts'
+import { isPlainPrefix } from '../../search.ts'
+import { accessLine } from '../namespace.ts'
+import { isClientOf, NAMESPACE } from './search.ts'
 import { type VipManager, vipManagerOf } from './vip-manager.ts'
 
 // Finds the unit and the settings of a client's Patroni from its process. A record on the node keeps them while it is stopped.
@@ -66,11 +68,7 @@ const readConfig = async (node: Host, config: string) => {
   )
   const names = linesOf(listed).sort()
   if (names.length > 50) throw unknownLayout(`${config} has more than 50 files`)
-  const read = async (name: string) => {
-    const path = await realPath(node, name)
-    if (!path) throw unknownLayout(`${config} has a file with an unusual name`)
-    return readSettings(node, path, text => parseYaml(text.trim() ? text : '{}'))
-  }
+  const read = (name: string) => readSettings(node, name, text => parseYaml(text.trim() ? text : '{}'))
   const files = await Promise.all((names.length ? names : [config]).map(read))
   const values = files.map(file => file.values).reduce(merge)
   const { namespace = '/service/', scope, citus } = values
@@ -83,7 +81,7 @@ const readConfig = async (node: Host, config: string) => {
   return { files, values, prefix }
 }
 
-const patroniOf = (program: Program): Patroni => {
+const patroniOf = (program: RunningProgram): Patroni => {
   const { unit, user, group, command, variables } = program
   const [script = '', ...operands] = command
   const config = operands.find(word => !word.startsWith('-'))?.replace(/\/$/, '')
@@ -101,13 +99,13 @@ export const findPatroniOn = async (node: Host, folder: ClientFolder) => {
     findPrograms(node, 'vip-manager'),
     readRecord(node, folder),
   ])
-  const isStopped = (all: Program[]) => (one?: { unit: string }) =>
+  const isStopped = (all: RunningProgram[]) => (one?: { unit: string }) =>
     one && !all.some(({ unit }) => unit === one.unit)
   const candidates = [...programs.map(patroniOf), ...[record.patroni!].filter(isStopped(programs))]
   const all = await Promise.all(
     candidates.map(async patroni => ({ patroni, ...(await readConfig(node, patroni.config)) })),
   )
-  const [own, second] = all.filter(({ prefix }) => leadsTo(folder.access, 'patroni', prefix))
+  const [own, second] = all.filter(({ prefix }) => isClientOf(folder.access, prefix))
   if (second) throw unknownLayout(`several units of Patroni use the namespace ${folder.access.patroni}`)
   if (!own && !all[0]) return
   if (!own)
@@ -116,7 +114,7 @@ export const findPatroniOn = async (node: Host, folder: ClientFolder) => {
       {
         next: [
           'correct the nodes in the inventory, or the namespace:',
-          paste(accessLine('patroni', all[0]!.prefix, folder.user)),
+          paste(accessLine(NAMESPACE, all[0]!.prefix, folder.user)),
         ],
       },
     )
@@ -138,9 +136,7 @@ export const findPatroniOn = async (node: Host, folder: ClientFolder) => {
   const { hosts, host, url, proxy } = asValues(values.etcd3) ?? {}
   return {
     ...{ patroni, vipManagers, settings, values, prefix, name: String(values.name) },
-    endpoints: [hosts, host, url, proxy]
-      .flat()
-      .flatMap(one => (typeof one === 'string' ? one.split(',') : [])),
+    endpoints: [hosts, host, url, proxy].flatMap(entriesIn),
     record: {
       path: nodeStateFile(node, folder, RECORD),
       content: `${JSON.stringify({ patroni, vipManagers })}\n`,

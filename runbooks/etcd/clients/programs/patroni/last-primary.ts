@@ -1,13 +1,13 @@
-import { failed } from '../../../lib/errors/problem.ts'
-import type { Cluster, Host } from '../../../lib/steps/host.ts'
-import { type ClientFolder, clientFolders, hasNodes } from '../../etcd/clients/access.ts'
-import { usesOtherEtcd } from '../../etcd/clients/nodes/endpoints.ts'
-import { findPatroniOn, readPostgres } from '../../etcd/clients/nodes/find-patroni.ts'
-import type { NodeFile } from '../../etcd/clients/nodes/layout.ts'
-import { readPatroniKeys } from '../../etcd/clients/patroni-keys.ts'
-import { markerOf } from '../../etcd/cluster/marker.ts'
-import { inspect, serving } from '../../etcd/cluster/state.ts'
-import { nodeSpecs } from '../../etcd/inventory/cluster.ts'
+import { failed } from '../../../../../lib/errors/problem.ts'
+import type { Cluster, Host } from '../../../../../lib/steps/host.ts'
+import { markerOf } from '../../../cluster/marker.ts'
+import { inspect, serving } from '../../../cluster/state.ts'
+import { nodeSpecs } from '../../../inventory/cluster.ts'
+import { type ClientFolder, clientFolders, hasNodes } from '../../access.ts'
+import { usesOtherEtcd } from '../../nodes/endpoints.ts'
+import type { NodeFile } from '../../nodes/layout.ts'
+import { findPatroniOn, readPostgres } from './find.ts'
+import { readPatroniKeys } from './keys.ts'
 
 // Which node of each Patroni cluster had the primary. A wrong guess loses rows, so each doubt leaves a cluster to its operator.
 

@@ -1,16 +1,16 @@
-import { failed, Problem, refused, stopIf, unlessInterrupted } from '../../../lib/errors/problem.ts'
-import { onHost } from '../../../lib/ssh/arguments.ts'
-import { asName } from '../../../lib/steps/answers.ts'
-import { type Cluster, hostsWhere } from '../../../lib/steps/host.ts'
-import { waitFor } from '../../../lib/steps/wait.ts'
-import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
-import { changeOf, readDelivery } from '../../etcd/clients/nodes/delivery.ts'
-import { readPatroniKeys, showsPause } from '../../etcd/clients/patroni-keys.ts'
-import { removeOwnPause } from '../../etcd/clients/pause.ts'
-import { deliverFolders, updateFolders } from '../../etcd/clients/update-folders.ts'
+import { failed, Problem, refused, stopIf, unlessInterrupted } from '../../../../../lib/errors/problem.ts'
+import { onHost } from '../../../../../lib/ssh/arguments.ts'
+import { asName } from '../../../../../lib/steps/answers.ts'
+import { type Cluster, hostsWhere } from '../../../../../lib/steps/host.ts'
+import type { Run } from '../../../../../lib/steps/run.ts'
+import { waitFor } from '../../../../../lib/steps/wait.ts'
+import { type ClientFolder, clientFolders, hasNodes } from '../../access.ts'
+import { changeOf } from '../../nodes/write.ts'
+import { deleteElectionKeys } from './election-keys.ts'
+import { readPatroniKeys, showsPause } from './keys.ts'
 import { type KnownCluster, knownClusters, type RestoredNode } from './last-primary.ts'
-import type { RestoreRun } from './options.ts'
-import { deleteElectionKeys } from './patroni.ts'
+import { layout } from './layout.ts'
+import { removeOwnPause } from './pause.ts'
 
 // Follows “Restore under Patroni” in docs/patroni.md. Only the last primary runs until it leads again.
 // A run that resumes starts again with the stop of the replicas.
@@ -23,7 +23,7 @@ const isRunning = async ({ node, unit }: RestoredNode) =>
   !['inactive', 'failed'].includes((await node.unit(unit)).ActiveState ?? '')
 
 /** The record lets a later run find a Patroni that has no process. */
-async function stop({ change }: RestoreRun, title: string, all: RestoredNode[]) {
+async function stop({ change }: Run, title: string, all: RestoredNode[]) {
   const of = new Map(all.map(one => [one.node, one]))
   await change(
     title,
@@ -38,7 +38,7 @@ async function stop({ change }: RestoreRun, title: string, all: RestoredNode[]) 
   )
 }
 
-async function start({ change }: RestoreRun, title: string, all: RestoredNode[]) {
+async function start({ change }: Run, title: string, all: RestoredNode[]) {
   const units = new Map(all.map(({ node, unit }) => [node, unit]))
   await change(
     title,
@@ -51,7 +51,7 @@ async function start({ change }: RestoreRun, title: string, all: RestoredNode[])
 }
 
 /** Each problem is returned, because no node may keep a restore of etcd from its end. */
-async function forEach(run: RestoreRun, all: KnownCluster[], work: (known: KnownCluster) => Promise<void>) {
+async function forEach(run: Run, all: KnownCluster[], work: (known: KnownCluster) => Promise<void>) {
   const problems = new Map<KnownCluster, Problem>()
   for (const known of all)
     await work(known).catch(error => {
@@ -62,11 +62,11 @@ async function forEach(run: RestoreRun, all: KnownCluster[], work: (known: Known
   return problems
 }
 
-const stopReplicasOf = (run: RestoreRun, { prefix, replicas }: KnownCluster) =>
+const stopReplicasOf = (run: Run, { prefix, replicas }: KnownCluster) =>
   stop(run, `Stop the replicas of Patroni (${prefix})`, replicas)
 
 /** A replica that does not stop now gets a second try in `restartKnownClusters`, which reports the problem. */
-export async function stopReplicas(run: RestoreRun) {
+export async function stopKnownReplicas(run: Run) {
   await forEach(run, await knownClusters(run.cluster), known => stopReplicasOf(run, known))
 }
 
@@ -79,7 +79,7 @@ async function hasNoLeader(cluster: Cluster, { prefix, primary }: KnownCluster) 
 }
 
 /** @throws Problem exit 5 if the last primary may not lead after its restart */
-async function checkRestoredKeys(run: RestoreRun, { prefix, primary, replicas }: KnownCluster) {
+async function checkRestoredKeys(run: Run, { prefix, primary, replicas }: KnownCluster) {
   const { nodes } = await readPatroniKeys(run.cluster, prefix)
   const other = [...nodes.keys()].find(name => ![primary, ...replicas].some(one => one.name === name))
   if (other !== undefined)
@@ -97,7 +97,7 @@ async function checkRestoredKeys(run: RestoreRun, { prefix, primary, replicas }:
 }
 
 /** etcd does not answer a request with a token from before the restore, so the primary also restarts. */
-async function stopCluster(run: RestoreRun, known: KnownCluster) {
+async function stopCluster(run: Run, known: KnownCluster) {
   const { options } = run
   const { prefix, primary } = known
   await stopReplicasOf(run, known)
@@ -106,7 +106,7 @@ async function stopCluster(run: RestoreRun, known: KnownCluster) {
   await deleteElectionKeys(run, [prefix])
 }
 
-async function startCluster(run: RestoreRun, known: KnownCluster) {
+async function startCluster(run: Run, known: KnownCluster) {
   const { cluster, options, change } = run
   const { folder, prefix, primary, replicas } = known
   await start(run, `Start the last primary of Patroni (${prefix})`, [primary])
@@ -117,8 +117,10 @@ async function startCluster(run: RestoreRun, known: KnownCluster) {
 
   // A watch can wait for a revision that the restored cluster does not reach.
   for (const { node, unit } of options.dryRun ? [] : [...replicas, primary]) {
-    const { processes } = await readDelivery(node, folder)
-    const watchers = processes.filter(({ name, pid, hasFailed }) => name !== unit && (pid || hasFailed))
+    const { processes } = await layout(node, folder, false)
+    const watchers = processes.filter(
+      one => one.name !== unit && (one.pid || one.isCrashing || one.hasFailed),
+    )
     await change(
       `Restart the programs that watch Patroni on ${node.name}`,
       watchers.length ? [node] : [],
@@ -128,7 +130,10 @@ async function startCluster(run: RestoreRun, known: KnownCluster) {
 }
 
 /** Call it when the restored cluster serves. Returns what is left to do. */
-export async function restartKnownClusters(run: RestoreRun): Promise<Problem[]> {
+export async function restartKnownClusters(
+  run: Run,
+  deliver: (folders: ClientFolder[]) => Promise<unknown>,
+): Promise<Problem[]> {
   const known = await knownClusters(run.cluster)
   const notStopped = await forEach(run, known, one => stopCluster(run, one))
   // A delivery restarts no Patroni that is stopped. With a running Patroni, it would need a pause.
@@ -136,8 +141,7 @@ export async function restartKnownClusters(run: RestoreRun): Promise<Problem[]> 
     const own = known.filter(({ folder }) => folder.user === user)
     return own.length > 0 && !own.some(one => notStopped.has(one))
   })
-  if (folders.length && !run.options.dryRun && (await updateFolders(run, folders)))
-    await deliverFolders(run, folders)
+  if (folders.length && !run.options.dryRun) await deliver(folders)
   const stopped = known.filter(one => !notStopped.has(one))
   const notStarted = await forEach(run, stopped, one => startCluster(run, one))
   const unknown = clientFolders(run.cluster).filter(

@@ -51,6 +51,29 @@ wait_stable() { # UNIT
   pause 0
 }
 
+# Shown as: try for up to $1 s: $3 $4 $5 $6 $7
+retry_for() { # SECONDS MESSAGE COMMAND...: tries at least once
+  end=$(($(date +%s) + $1)) message="$2 after $1 s" announcement=''
+  shift 2
+  until "$@" >"$SESSION/out" 2>&1; do
+    [ "$(date +%s)" -lt $end ] || die_with_output "$message"
+    pause 0.5
+  done
+}
+
+write_obstacle() { # USER DIRECTORY: prints `full` or `closed`, unless the user can write a file there
+  place=$2
+  until [ -e "$place" ]; do place=$(dirname "$place"); done
+  # Root can use the reserved blocks.
+  stat -f -c '%f %a %S %c %d' "$place" | awk -v user="$1" '
+    (user == "root" ? $1 : $2) * $3 < 500000 || ($4 && $5 < 20) { print "full"; exit 1 }' || return 0
+  if [ "$1" = root ] || { [ "$place" = "$2" ] && [ "$(stat -c %U:%a "$2")" = root:755 ]; }; then
+    [ -w "$place" ] || echo closed # put_file_as gives such a directory to the user
+  else
+    runuser -u "$1" -- test -w "$place" </dev/null || echo closed
+  fi
+}
+
 # Shown as: check that the user $1 can read the files
 can_read() { # USER FILE...: ignores a missing file, because a rollback removes new files
   reader=$1
@@ -58,10 +81,6 @@ can_read() { # USER FILE...: ignores a missing file, because a rollback removes 
   for path; do
     [ ! -e "$path" ] || runuser -u "$reader" -- test -r "$path" || die "$reader cannot read $path: check the directories above it"
   done
-}
-
-is_gone() { # PID...
-  for pid; do [ ! -d "/proc/$pid" ] || return; done
 }
 
 # Prints, with links resolved, the files in the flags of Kubernetes and etcd. No run replaces a file that has such a use.
@@ -78,37 +97,9 @@ named_files() { # prints `PROGRAM FLAG PATH`
   return 0
 }
 
-# A container can have other files at the same paths. With a single mounted file, it would not see the new file.
-sees_directory() { # PID DIRECTORY
-  [ "$(stat -Lc %d:%i "/proc/$1/root$2")" = "$(stat -Lc %d:%i "$2")" ]
-}
-
-readyz_status() { # URL [CERTIFICATE KEY]: prints the HTTP status. It presents the certificate only after a refusal
-  code=$(curl -gsk --noproxy '*' -m 5 -o /dev/null -w '%{http_code}' "$1") || :
-  case $#:$code in
-    3:40[13]) curl -gsk --noproxy '*' -m 5 -o /dev/null -w '%{http_code}' --cert "$2" --key "$3" "$1" || : ;;
-    *) printf %s "$code" ;;
-  esac
-}
-
-is_ready() { # URL [CERTIFICATE KEY]
-  code=$(readyz_status "$@")
-  printf '%s answers %s\n' "$1" "$code"
-  [ "$code" = 200 ]
-}
-
 addresses_if_open() { # HOST PORT: prints `open` and the addresses of HOST, if it accepts a connection
   # shellcheck disable=SC2016 # expands in bash
-  timeout 3 bash -c ': <>"/dev/tcp/$1/$2"' - "$@" 2>/dev/null || return 0
+  timeout 3 bash -c ': <>"/dev/tcp/$1/$2"' - "$@" 2>/dev/null || case $? in 1 | 124) return 0 ;; *) return 1 ;; esac
   echo open
   getent ahosts "$1" | cut -d ' ' -f 1
-}
-
-upstream_of() { # DATA_DIRECTORY CONFIG_DIRECTORY: prints the host that a replica streams from. Fails without a database
-  [ -f "$1/PG_VERSION" ] && [ -f "$2/postgresql.conf" ] || return
-  # A promoted node keeps its primary_conninfo until it restarts.
-  [ -f "$1/standby.signal" ] || [ -f "$1/recovery.conf" ] || return 0
-  for path in "$2/postgresql.conf" "$1/recovery.conf"; do
-    [ ! -f "$path" ] || sed -nE "s/^primary_conninfo *=.*[' ]host=([^' ]+).*/\1/p" "$path" || return
-  done
 }

@@ -1,10 +1,13 @@
 import { basename } from 'node:path'
-import type { Host } from '../../../../lib/steps/host.ts'
-import { readFlags } from '../../config/formats.ts'
-import { type ClientFolder, clientNames } from '../access.ts'
-import { folderText, realPath } from './files.ts'
-import type { NodeFile } from './layout.ts'
-import { type Program, unknownLayout } from './programs.ts'
+import { isPath } from '../../../../../lib/steps/answers.ts'
+import type { Host } from '../../../../../lib/steps/host.ts'
+import { readFlags } from '../../../config/formats.ts'
+import { type ClientFolder, clientNames } from '../../access.ts'
+import { areCurrent, entriesIn } from '../../nodes/endpoints.ts'
+import { folderText } from '../../nodes/files.ts'
+import type { NodeFile } from '../../nodes/layout.ts'
+import type { Login } from '../../nodes/login.ts'
+import { type RunningProgram, unknownLayout } from '../../nodes/processes.ts'
 import {
   type Edits,
   editEnvironment,
@@ -13,13 +16,16 @@ import {
   parseYaml,
   readSettings,
   settingsFile,
-} from './settings.ts'
+} from '../../nodes/settings.ts'
 
 // vip-manager watches the key of Patroni's leader, with Patroni's certificate and login.
 // Its settings are in the file of --config, or in variables: `etcd-user` is VIP_ETCD_USER.
 
 /** What a run must know to configure and restart it. */
 export type VipManager = { unit: string; group: string; file: string; isYaml: boolean }
+
+/** With these types, it does not connect to etcd. */
+const OTHER_TYPES = ['consul', 'patroni']
 
 const variableOf = (key: string) => `VIP_${key.toUpperCase().replaceAll('-', '_')}`
 const keyOf = (variable: string) => variable.slice('VIP_'.length).toLowerCase().replaceAll('_', '-')
@@ -30,19 +36,26 @@ const read = async (node: Host, { file, isYaml }: Pick<VipManager, 'file' | 'isY
 }
 
 /** Undefined if the program watches another cluster, or is a client of its own. @throws Problem for unknown settings */
-export const vipManagerOf = async (node: Host, program: Program, { user }: ClientFolder, prefix: string) => {
+export const vipManagerOf = async (
+  node: Host,
+  program: RunningProgram,
+  { user }: ClientFolder,
+  prefix: string,
+) => {
   const { unit, group, command, variables, property } = program
   const flags = readFlags(command)
   const [environment] = property('EnvironmentFiles').slice(-1)
   const isYaml = Boolean(flags['config'])
-  const file = await realPath(node, flags['config'] || environment?.split(' ')[0])
+  const file = [flags['config'] || environment?.split(' ')[0]].find(isPath)
   const { setting } = file ? await read(node, { file, isYaml }) : { setting: () => undefined }
   // `key` and `type` are the names of version 1, which Debian's files still have.
   const first = (...keys: string[]) => keys.map(key => flags[key] || setting(key)).find(Boolean)
   const [key, type = 'etcd'] = [first('trigger-key', 'key'), first('dcs-type', 'type')]
   const certificate = basename(String(first('etcd-cert-file')), '.crt')
   const isOwnClient = certificate !== user && clientNames(node.cluster).includes(certificate)
-  if (type !== 'etcd' || isOwnClient || (key && !String(key).startsWith(prefix))) return
+  if (OTHER_TYPES.includes(String(type)) || isOwnClient || (key && !String(key).startsWith(prefix))) return
+  // pg_createconfig_patroni writes `etcd3`.
+  if (type !== 'etcd' && type !== 'etcd3') throw unknownLayout('vip-manager has an unknown dcs-type')
 
   // Debian's vip-manager.service passes a variable of its file as a flag.
   const hasFlags = /--(etcd-|dcs-endpoints(?!=\$\{VIP_ENDPOINT\}))/.test(property('ExecStart').join())
@@ -52,29 +65,39 @@ export const vipManagerOf = async (node: Host, program: Program, { user }: Clien
   return { unit, group, file, isYaml } satisfies VipManager
 }
 
-/** Its file with the settings of the folder. Without `password`, it keeps its login. */
+/** Its file with the settings of the folder. Without `login`, it keeps its login. */
 export const vipManagerFile = async (
   node: Host,
   folder: ClientFolder,
   vipManager: VipManager,
-  password?: string,
+  login?: Login,
 ): Promise<NodeFile> => {
-  const { file, isYaml, group } = vipManager
+  const { isYaml, group } = vipManager
   const { settings, setting } = await read(node, vipManager)
   const { VIP_ETCD_USER, VIP_ETCD_PASSWORD, ...others } = parseEnvironment(
     folderText(node.cluster, folder, 'vip-manager.env'),
   )
   // Unlike Patroni, it works with a password while authentication is off. So it keeps its address during the switch.
-  const login = password && VIP_ETCD_USER ? { VIP_ETCD_USER, VIP_ETCD_PASSWORD: password } : {}
-  const variables = { ...others, ...login } as Record<string, string>
+  const ofLogin =
+    login && VIP_ETCD_USER ? { VIP_ETCD_USER: login.username, VIP_ETCD_PASSWORD: login.password } : {}
+  const isRight = ([name]: [string, unknown]) => {
+    const entries = /ENDPOINTS?$/.test(name) ? entriesIn(setting(keyOf(name))) : []
+    return areCurrent(node, entries) && entries.every(entry => entry.includes('https://'))
+  }
+  const wrong = Object.entries({ ...others, ...ofLogin }).filter(entry => !isRight(entry))
+  const variables = Object.fromEntries(wrong) as Record<string, string>
   const asYaml = (): Edits => ({
-    ...Object.fromEntries(Object.entries(variables).map(([name, value]) => [keyOf(name), value])),
-    'dcs-endpoints': variables['VIP_DCS_ENDPOINTS']!.split(','),
+    ...Object.fromEntries(
+      Object.entries(variables).map(([name, value]) => [
+        keyOf(name),
+        name.endsWith('ENDPOINTS') ? value.split(',') : value,
+      ]),
+    ),
     endpoint: undefined,
   })
   const edited = isYaml ? editYaml(settings, asYaml()) : editEnvironment(settings, variables)
-  return settingsFile(node, file, edited, {
+  return settingsFile(node, settings, edited, {
     group,
-    hasPassword: 'VIP_ETCD_USER' in login || Boolean(setting('etcd-password')),
+    hasPassword: 'VIP_ETCD_USER' in ofLogin || Boolean(setting('etcd-password')),
   })
 }

@@ -1,9 +1,9 @@
-import { failed, runbookCommand } from '../../../lib/errors/problem.ts'
-import type { Cluster } from '../../../lib/steps/host.ts'
-import { sh } from '../../../lib/steps/script.ts'
-import { attempt } from '../../../lib/util/functions.ts'
-import { inspect, type Member } from '../cluster/state.ts'
-import { memberToSearch } from './search.ts'
+import { failed, runbookCommand } from '../../../../../lib/errors/problem.ts'
+import type { Cluster } from '../../../../../lib/steps/host.ts'
+import { sh } from '../../../../../lib/steps/script.ts'
+import { attempt } from '../../../../../lib/util/functions.ts'
+import { inspect, type Member } from '../../../cluster/state.ts'
+import { memberToSearch } from '../../search.ts'
 
 // The keys of one Patroni cluster, with their revisions and leases (patroni/dcs/etcd3.py).
 

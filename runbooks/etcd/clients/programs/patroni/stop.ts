@@ -1,18 +1,19 @@
-import { notice, type Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
-import { listed, listedFew } from '../../../lib/util/text.ts'
-import { oldPort } from '../cluster/pending-ports.ts'
-import { countVoters, electionTimeout } from '../cluster/quorum.ts'
-import { inventoryQuota, quotaOf } from '../cluster/quota.ts'
-import { type ClusterState, inspect, type Member, membersOf, serving } from '../cluster/state.ts'
-import { hasCorruptAlarm, refusesWrites } from '../cluster/writes.ts'
-import type { ClusterSpec } from '../inventory/cluster.ts'
-import { isAtLeast, supports } from '../inventory/releases.ts'
-import { endPause, repeatInPause } from './patroni-commands.ts'
+import { notice, type Problem, refused, warning } from '../../../../../lib/errors/problem.ts'
+import type { Host } from '../../../../../lib/steps/host.ts'
+import type { Run } from '../../../../../lib/steps/run.ts'
+import { listed, listedFew } from '../../../../../lib/util/text.ts'
+import { isOutage } from '../../../cluster/outage.ts'
+import { electionTimeout } from '../../../cluster/quorum.ts'
+import { inventoryQuota, quotaOf } from '../../../cluster/quota.ts'
+import { type ClusterState, inspect, type Member, membersOf, serving } from '../../../cluster/state.ts'
+import { hasCorruptAlarm, refusesWrites } from '../../../cluster/writes.ts'
+import type { ClusterSpec } from '../../../inventory/cluster.ts'
+import { isAtLeast, supports } from '../../../inventory/releases.ts'
+import { memberToSearch } from '../../search.ts'
+import { isAuthEnabled } from '../../users.ts'
+import { endPause, repeatInPause } from './commands.ts'
 import { hasPatroniNodes, mayPause, ownPauses, pause, pauseIfPossible } from './pause.ts'
-import { findPatroni, memberToSearch, type Patroni, readKeys } from './search.ts'
-import { isAuthEnabled } from './users.ts'
+import { canDemote, findPatroni, type Patroni } from './search.ts'
 
 // When Patroni demotes PostgreSQL, and the advice for its operator.
 
@@ -21,20 +22,14 @@ const RENEWAL_FIX = ['3.3.9', '4.0.8', '4.1.1']
 /** These releases also repeat it after `not a primary lessor` (Patroni #3595). That error is rare, so no guard needs them. */
 const ADVISED = ['3.3.10', '4.0.10', '4.1.3']
 
-/** Whether a failed request can demote the primary. A pause counts once every node has confirmed it. */
-export const canDemote = ({ isPaused, hasLeader, nodes }: Patroni): boolean =>
-  (hasLeader || nodes.length > 0) && !(isPaused && nodes.every(node => node.isPaused))
-
-/** Advice for a change of Patroni's settings that a reload does not apply. */
-export const SEE_RESTART = 'follow “Restart Patroni” in docs/patroni.md'
-
-const describePause = ({ prefix }: Patroni) =>
+export const describePause = ({ prefix }: Patroni) =>
   `Patroni (${prefix}) is paused, so PostgreSQL has no automatic failover`
 
-const outdatedNodes = ({ nodes }: Patroni) => nodes.filter(({ version }) => !isAtLeast(version, RENEWAL_FIX))
+export const outdatedNodes = ({ nodes }: Patroni) =>
+  nodes.filter(({ version }) => !isAtLeast(version, RENEWAL_FIX))
 
 /** `Patroni 3.0.2 (/service/main/)` */
-const describeOutdated = (patroni: Patroni) =>
+export const describeOutdated = (patroni: Patroni) =>
   `Patroni ${listedFew([...new Set(outdatedNodes(patroni).map(({ version }) => version))])} (${patroni.prefix})`
 
 const versionsOf = (members: Member[]) => members.map(({ status }) => status!.version)
@@ -46,22 +41,16 @@ const strictVersion = (state: ClusterState) =>
   )
 
 const UPGRADE = `upgrade Patroni with pip (fixed in ${listed(ADVISED)}, but not in the packages of Debian 12 and 13)`
-const UPGRADE_OR_PAUSE = `${UPGRADE}. Until then, pause Patroni before you restart or reboot a member`
+export const UPGRADE_OR_PAUSE = `${UPGRADE}. Until then, pause Patroni before you restart or reboot a member`
 
 /** A warning for a cluster where authentication is on, or is about to be switched on. */
-export const outdatedPatroni = (
-  state: ClusterState,
-  clients: { patroni?: Patroni }[],
-  alternative?: string,
-): Problem | undefined => {
+export const outdatedPatroni = (state: ClusterState, clusters: Patroni[]): Problem | undefined => {
   const version = strictVersion(state)
-  const outdated = clients
-    .flatMap(({ patroni }) => patroni ?? [])
-    .filter(patroni => outdatedNodes(patroni).length)
+  const outdated = clusters.filter(patroni => outdatedNodes(patroni).length)
   if (!version || !outdated.length) return
   return warning(
     `With authentication on, ${listed(outdated.map(describeOutdated))} can demote PostgreSQL when a member with etcd ${version} restarts`,
-    { next: [UPGRADE_OR_PAUSE, alternative] },
+    { next: UPGRADE_OR_PAUSE },
   )
 }
 
@@ -75,10 +64,6 @@ const whyOutdatedFails = async (member: Member, clusters: Patroni[]) => {
   if (clusters.some(({ retryTimeout }) => retryTimeout <= seconds))
     return `a stopping member can fail requests for ${seconds} s, which uses up Patroni's retry_timeout. This Patroni does not try another member`
 }
-
-/** Whether a stop can cut off all clients. Only --allow-downtime lets that happen. */
-export const isOutage = (state: ClusterState, allowDowntime: boolean): boolean =>
-  allowDowntime && (countVoters(state) <= 2 || state.members.some(member => oldPort(member, 'client')))
 
 /** The clusters whose Patroni can demote PostgreSQL when these serving members stop, unless it is paused. */
 const affectedBy = async (state: ClusterState, stopping: Member[], allowDowntime: boolean) => {
@@ -163,25 +148,4 @@ export const demotionRisk = async (
           repeatInPause(atRisk.map(({ prefix }) => prefix)),
         ],
   })
-}
-
-/** Warnings for status: a paused Patroni has no failover, and an outdated Patroni can demote PostgreSQL. */
-export const patroniWarnings = async (state: ClusterState): Promise<Problems[]> => {
-  const member = await memberToSearch(state)
-  // status reports a failed read.
-  if (!member || !(await readKeys(member).catch(() => [])).length) return []
-  const found = await findPatroni(member).catch(() => undefined)
-  // The pauses of a run have their own finding.
-  const own = await ownPauses(state).catch((): string[] => [])
-  const warnings = (found?.clusters ?? []).flatMap(patroni => [
-    patroni.isPaused &&
-      !own.includes(patroni.prefix) &&
-      warning(describePause(patroni), { kind: 'patroni-paused', next: endPause([patroni.prefix]) }),
-    outdatedNodes(patroni).length > 0 &&
-      warning(`${describeOutdated(patroni)} can demote PostgreSQL when a member stops`, {
-        kind: 'patroni-outdated',
-        next: UPGRADE_OR_PAUSE,
-      }),
-  ])
-  return [found?.unread, ...warnings]
 }

@@ -1,13 +1,15 @@
 import { type Problem, refused } from '../../../../lib/errors/problem.ts'
+import { waitsForRestart } from '../../../../lib/resources/systemd.ts'
 import { INTEGER } from '../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { linesAfter } from '../../../../lib/util/text.ts'
 import { UNIT_NAME } from '../../cluster/dependent-units.ts'
 import { LOGIN } from '../../inventory/formats.ts'
+import type { Process } from './layout.ts'
 
 /** A running program on a node. Only `pid`, `user`, `group` and `unit` have a checked form. */
-export type Program = {
+export type RunningProgram = {
   pid: string
   user: string
   group: string
@@ -24,8 +26,8 @@ export type Program = {
 /** A refusal for a node that the runs cannot read or change safely. Its advice is completed in delivery.ts. */
 export const unknownLayout = (because: string): Problem => refused('', { kind: 'unknown-layout', because })
 
-/** The processes of a program: see programs.sh. @throws Problem if the node's answer is invalid */
-export const findPrograms = async (node: Host, name: string): Promise<Program[]> => {
+/** The processes of a program: see processes.sh. @throws Problem if the node's answer is invalid */
+export const findPrograms = async (node: Host, name: string): Promise<RunningProgram[]> => {
   const answer = (await node.output(sh`describe_programs ${name} || read_failed describe_programs`)) ?? ''
   return answer
     .split(/^process /m)
@@ -55,8 +57,31 @@ export const groupOf = async (node: Host, user: string): Promise<string> => {
   const group = await node.output(sh`id -gn -- ${user}`)
   if (group && LOGIN.test(group)) return group
   if (group) throw unknownLayout(`the group of ${user} has no usual name`)
-  throw refused(`${node.name} has no user ${user}`, {
-    because: "that user owns the client's key",
+  throw refused(`${node.name} has no Unix account ${user}`, {
+    because: "that account owns the client's key",
     next: 'install the client there, or correct the inventory. Then run the same command again',
   })
+}
+
+/** The main process of a unit. Undefined if the node has no such unit. */
+export const unitProcess = async (
+  node: Host,
+  unit: string,
+  startupFiles: string[],
+): Promise<Process | undefined> => {
+  const state = await node.unit(unit)
+  const { LoadState, ActiveState, MainPID = '' } = state
+  if (LoadState !== 'loaded') return
+  const isActive = ActiveState === 'active' || ActiveState === 'reloading'
+  return {
+    name: unit,
+    pid: isActive && INTEGER.test(MainPID) ? MainPID : undefined,
+    isCrashing: ActiveState === 'activating' || waitsForRestart(state),
+    hasFailed: ActiveState === 'failed',
+    startupFiles,
+    restart: sh`
+      systemctl reset-failed ${unit} 2>/dev/null || :
+      systemctl restart ${unit} --no-block
+      wait_stable ${unit}`,
+  }
 }

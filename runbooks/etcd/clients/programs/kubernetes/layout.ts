@@ -1,60 +1,48 @@
 import { isIP } from 'node:net'
 import { dirname } from 'node:path'
-import { firstFailure, paste, refused } from '../../../../lib/errors/problem.ts'
-import { isPath } from '../../../../lib/steps/answers.ts'
-import type { Host } from '../../../../lib/steps/host.ts'
-import { sh } from '../../../../lib/steps/script.ts'
-import { waitFor } from '../../../../lib/steps/wait.ts'
-import { linesOf } from '../../../../lib/util/text.ts'
-import type { Flags } from '../../config/etcd-yaml.ts'
-import { readFlags } from '../../config/formats.ts'
-import { url } from '../../inventory/formats.ts'
-import type { ClientFolder } from '../access.ts'
-import { tlsFiles } from '../installed-files.ts'
-import { namesOf, parseEndpoints } from './endpoints.ts'
-import { folderFiles, folderText, otherUse, realPath, requireNoOtherUse } from './files.ts'
-import type { Layout, LayoutOf, NodeFile } from './layout.ts'
-import { findPrograms, type Program, unknownLayout } from './programs.ts'
+import { firstFailure, paste, refused, stopIf } from '../../../../../lib/errors/problem.ts'
+import { isPath } from '../../../../../lib/steps/answers.ts'
+import type { Host } from '../../../../../lib/steps/host.ts'
+import { sh } from '../../../../../lib/steps/script.ts'
+import { waitFor } from '../../../../../lib/steps/wait.ts'
+import { linesOf, names } from '../../../../../lib/util/text.ts'
+import type { Flags } from '../../../config/etcd-yaml.ts'
+import { readFlags } from '../../../config/formats.ts'
+import { url } from '../../../inventory/formats.ts'
+import type { ClientFolder } from '../../access.ts'
+import { tlsFiles } from '../../installed-files.ts'
+import { areCurrent } from '../../nodes/endpoints.ts'
+import { folderFiles, folderText, otherUse, realPath, requireNoOtherUse } from '../../nodes/files.ts'
+import type { Layout, LayoutOf, NodeFile, NodeState } from '../../nodes/layout.ts'
+import { findPrograms, type RunningProgram, unknownLayout } from '../../nodes/processes.ts'
 
 // kube-apiserver gets its files where its flags have them. It loads a new certificate, but reads its CA only at startup.
 // No run edits a flag: kubeadm, kubespray and k0s would write it again.
 
 const NAME = 'kube-apiserver'
 const FILE_FLAGS = ['etcd-cafile', 'etcd-certfile', 'etcd-keyfile']
-/** Twice a second. */
-const READY_TRIES = 240
+const OWN_FLAGS = /^kube-apiserver etcd-(ca|cert|key)file$/
+
+/** Kubernetes docs, "PKI certificates and requirements". /etc/kubernetes/pki/ca.crt is the CA of Kubernetes. */
+export const PLACES = {
+  ca: '/etc/kubernetes/pki/etcd/ca.crt',
+  pair: '/etc/kubernetes/pki/apiserver-etcd-client',
+  owner: 'root',
+}
 
 /** --etcd-servers is a list, so each further flag adds endpoints. */
-const serversOf = ({ command }: Program): string[] =>
+const serversOf = ({ command }: RunningProgram): string[] =>
   command.flatMap((word, at) =>
     word.startsWith('--etcd-servers')
       ? (readFlags(['', word, command[at + 1] ?? ''])['etcd-servers']?.split(',') ?? [])
       : [],
   )
 
-/** The servers are all members, or load balancers, or the etcd on this machine. */
-const hasRightServers = (node: Host, servers: string[]): boolean => {
-  const { members, loadBalancers, virtualAddress, etcd, haproxy } = node.cluster
-  const endpoints = parseEndpoints(node, servers)
-  const ofMembers = members.map(member => namesOf(member).map(name => `${name} ${etcd.clientPort}`))
-  const ofBalancers = [...loadBalancers.flatMap(namesOf), virtualAddress?.address].map(
-    name => `${name} ${haproxy.port}`,
-  )
-  const used = endpoints.map(({ host, port }) => `${host} ${port}`)
-  if (!used.length || !servers.every(server => server.startsWith('https://'))) return false
-  if (!used.every(one => ofMembers.flat().includes(one) || ofBalancers.includes(one))) return false
-  return (
-    used.some(one => ofBalancers.includes(one)) ||
-    ofMembers.every(names => names.some(name => used.includes(name))) ||
-    endpoints.every(({ host }) => host === node.address)
-  )
-}
-
 /** The paths in the flags, or why a delivery cannot replace these files. */
 const filesInFlags = async (
   node: Host,
   folder: ClientFolder,
-  { pid }: Program,
+  { pid }: RunningProgram,
   flags: Flags,
 ): Promise<{ paths?: string[]; obstacle?: string }> => {
   const read = async (flag: string) => {
@@ -68,7 +56,8 @@ const filesInFlags = async (
   }
   const files = await Promise.all(FILE_FLAGS.map(read))
   const paths = files.flatMap(({ path }) => path ?? [])
-  const obstacle = files.find(file => file.obstacle)?.obstacle ?? (await otherUse(node, folder, paths))
+  const obstacle =
+    files.find(file => file.obstacle)?.obstacle ?? (await otherUse(node, folder, paths, OWN_FLAGS))
   return obstacle ? { obstacle } : { paths }
 }
 
@@ -84,30 +73,33 @@ const readyzOf = (flags: Flags): string[] => {
 }
 
 /** `obstacle`: why the run cannot replace the files in its flags. */
-const wrongFlags = (node: Host, folder: ClientFolder, program: Program, obstacle?: string) => {
-  const hasWrongServers = !hasRightServers(node, serversOf(program))
-  const names = [...(hasWrongServers ? ['etcd-servers'] : []), ...(obstacle ? FILE_FLAGS : [])]
-  if (!names.length) return
+const wrongFlags = (node: Host, folder: ClientFolder, program: RunningProgram, obstacle?: string) => {
+  const servers = serversOf(program)
+  const hasWrongServers =
+    !areCurrent(node, servers, true) || !servers.every(one => one.startsWith('https://'))
+  const wrong = [...(hasWrongServers ? ['etcd-servers'] : []), ...(obstacle ? FILE_FLAGS : [])]
+  if (!wrong.length) return
   return refused(`${NAME} on ${node.name} needs other flags`, {
     because: obstacle ?? 'its --etcd-servers has neither the current members nor the load balancers',
     next: [
       'set these flags, on one node at a time, and restart it. Keep --etcd-prefix and all other flags:',
       linesOf(folderText(node.cluster, folder, 'kube-apiserver.flags'))
-        .filter(line => names.some(name => line.startsWith(`--${name}=`)))
+        .filter(line => wrong.some(name => line.startsWith(`--${name}=`)))
         .map(paste),
-      `The folder's README.md shows where they are.${obstacle ? ` A pod must mount ${dirname(tlsFiles(folder)[1].path)}.` : ''} Then run the same command again.`,
+      `The folder's README.md shows where they are.${obstacle ? ` A pod must mount ${dirname(tlsFiles(folder, PLACES)[1].path)}.` : ''} Then run the same command again.`,
     ],
   })
 }
 
 const atUsualPaths = async (node: Host, folder: ClientFolder, owner: { user: string; group: string }) => {
-  await requireNoOtherUse(node, folder)
-  return folderFiles(node, folder, tlsFiles(folder), owner)
+  await requireNoOtherUse(node, folder, tlsFiles(folder, PLACES), OWN_FLAGS)
+  return folderFiles(node, folder, tlsFiles(folder, PLACES), owner)
 }
 
 const withoutProcess = async (node: Host, folder: ClientFolder): Promise<Layout> => {
-  const { owner: user = 'root', group = 'root' } = (await node.file(tlsFiles(folder)[2].path)) ?? {}
+  const { owner: user = 'root', group = 'root' } = (await node.file(tlsFiles(folder, PLACES)[2].path)) ?? {}
   return {
+    user: 'root',
     files: await atUsualPaths(
       node,
       folder,
@@ -122,13 +114,21 @@ const withoutProcess = async (node: Host, folder: ClientFolder): Promise<Layout>
   }
 }
 
+/** The restart of a ready kube-apiserver needs another that is ready, unless the control plane has only one node. */
+const lastReady = (node: Host, others: NodeState[]) =>
+  others.length > 0 &&
+  !others.some(({ delivery }) => delivery && !delivery.isDown) &&
+  refused(`${node.name} has the last kube-apiserver that is ready, and its files need a restart`, {
+    next: `repair ${names(others.map(one => one.node))}, or remove it from the nodes. Then run the same command again`,
+  })
+
 /** Its supervisor starts it again. `crictl stop` sends the same signal. */
 const stopProcess = sh`
   old=$(program_pids ${NAME})
   [ -z "$old" ] || kill $old
   until_ok ${`the old ${NAME} has exited`} is_gone $old`
 
-export const kubernetesLayout: LayoutOf = async (node, folder, isResumed) => {
+export const layout: LayoutOf = async (node, folder, isResumed) => {
   const isMissing = async () =>
     !(await findPrograms(node, NAME)).length &&
     refused(`${NAME} does not run on ${node.name}, and its last change is not verified`, {
@@ -155,7 +155,7 @@ export const kubernetesLayout: LayoutOf = async (node, folder, isResumed) => {
     ? await folderFiles(
         node,
         folder,
-        tlsFiles(folder).map((file, at) => ({ ...file, path: paths[at]! })),
+        tlsFiles(folder, PLACES).map((file, at) => ({ ...file, path: paths[at]! })),
         program,
       )
     : await atUsualPaths(node, folder, program)
@@ -171,13 +171,18 @@ export const kubernetesLayout: LayoutOf = async (node, folder, isResumed) => {
       wait_ready ${unit}`
     : stopProcess
   return {
+    user,
     files,
     processes: used ? [{ name: unit ?? NAME, pid, startupFiles: used.slice(0, 1), restart }] : [],
     test: sh`can_read ${user} ${files.map(({ path }) => path)}`,
     // With other flags, the process does not use the new files yet.
-    check: used && sh`retry ${READY_TRIES} ${`${NAME} is not ready`} is_ready ${readyz}`,
+    check: used && (seconds => sh`retry_for ${seconds} ${`${NAME} is not ready`} is_ready ${readyz}`),
     endpoints: serversOf(program),
     isDown,
     leftToDo,
+    beforeRestarts: async ({ options }, restarts, others) => {
+      if (restarts.length && !isDown && !options.dryRun) await stopIf(lastReady(node, await others()))
+      return {}
+    },
   }
 }

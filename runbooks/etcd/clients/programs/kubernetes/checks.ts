@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs'
-import { refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
-import { listedFew } from '../../../lib/util/text.ts'
-import { clientFolders } from '../../etcd/clients/access.ts'
-import { readUsersAndRoles } from '../../etcd/clients/users.ts'
-import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
-import { compareVersions } from '../../etcd/inventory/releases.ts'
+import { refused, runbookCommand, warning } from '../../../../../lib/errors/problem.ts'
+import type { Host } from '../../../../../lib/steps/host.ts'
+import { listedFew } from '../../../../../lib/util/text.ts'
+import type { ClusterSpec } from '../../../inventory/cluster.ts'
+import { compareVersions } from '../../../inventory/releases.ts'
+import { clientFolders } from '../../access.ts'
+import { readUsersAndRoles } from '../../users.ts'
 
 /** The oldest external etcd that passes the preflight checks of this kubeadm. */
 const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }

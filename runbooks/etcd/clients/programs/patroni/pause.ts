@@ -6,22 +6,24 @@ import {
   stopIf,
   toProblem,
   unlessInterrupted,
-} from '../../../lib/errors/problem.ts'
-import { asName } from '../../../lib/steps/answers.ts'
-import type { Cluster } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
-import { type Script, sh, upload } from '../../../lib/steps/script.ts'
-import { waitFor } from '../../../lib/steps/wait.ts'
-import { attempt } from '../../../lib/util/functions.ts'
-import { Secret } from '../../../lib/util/secret.ts'
-import { linesOf, listedFew } from '../../../lib/util/text.ts'
-import { inspect } from '../cluster/state.ts'
-import { refusesWrites } from '../cluster/writes.ts'
-import type { ClusterSpec } from '../inventory/cluster.ts'
-import { leadsTo } from './namespace.ts'
-import { endPause, MAX_COMMANDS } from './patroni-commands.ts'
-import { objectIn, PAUSE_MARKER, type PatroniKeys, readPatroniKeys, showsPause } from './patroni-keys.ts'
-import { isPlainPrefix, memberToSearch } from './search.ts'
+  warning,
+} from '../../../../../lib/errors/problem.ts'
+import { asName } from '../../../../../lib/steps/answers.ts'
+import type { Cluster } from '../../../../../lib/steps/host.ts'
+import type { Run } from '../../../../../lib/steps/run.ts'
+import { type Script, sh, upload } from '../../../../../lib/steps/script.ts'
+import { waitFor } from '../../../../../lib/steps/wait.ts'
+import { attempt } from '../../../../../lib/util/functions.ts'
+import { Secret } from '../../../../../lib/util/secret.ts'
+import { linesOf, listedFew } from '../../../../../lib/util/text.ts'
+import { inspect } from '../../../cluster/state.ts'
+import { refusesWrites } from '../../../cluster/writes.ts'
+import type { ClusterSpec } from '../../../inventory/cluster.ts'
+import type { ClientFolder } from '../../access.ts'
+import { isPlainPrefix, memberToSearch } from '../../search.ts'
+import { endPause, MAX_COMMANDS } from './commands.ts'
+import { objectIn, PAUSE_MARKER, type PatroniKeys, readPatroniKeys, showsPause } from './keys.ts'
+import { canDemote, isClientOf, searchCluster } from './search.ts'
 
 // Pauses Patroni as `patronictl pause` does: with `pause` in its key `config`. So a node that is down delays nothing.
 // One transaction also writes a marker. The pause belongs to the runbooks while both keys have the same revision.
@@ -36,7 +38,7 @@ export const hasPatroniNodes = (cluster: ClusterSpec): boolean => patroniWithNod
 
 /** Whether the inventory has the nodes of the Patroni cluster with this prefix. */
 export const mayPause = (cluster: ClusterSpec, prefix: string): boolean =>
-  patroniWithNodes(cluster).some(access => leadsTo(access, 'patroni', prefix))
+  patroniWithNodes(cluster).some(access => isClientOf(access, prefix))
 
 /** A Go string literal, as `etcdctl txn` reads it. */
 const literal = (text: string | Buffer) => `"${Buffer.from(text).toString('hex').replace(/../g, '\\x$&')}"`
@@ -126,7 +128,7 @@ export async function pausePatroni({ cluster, change }: Run, prefix: string, wor
 }
 
 /** Returns the problems of the clusters that are not paused. All share one wait, because a client can invent clusters. */
-export async function pauseAll(run: Run, prefixes: string[]): Promise<Problem[]> {
+async function pauseAll(run: Run, prefixes: string[]): Promise<Problem[]> {
   const problems: Problem[] = []
   const checks: Array<() => Promise<Problem | undefined>> = []
   const request = async (cluster: Cluster, prefix: string) => {
@@ -137,6 +139,21 @@ export async function pauseAll(run: Run, prefixes: string[]): Promise<Problem[]>
     await pausePatroni(run, prefix, request).catch(error => problems.push(unlessInterrupted(error)))
   const unconfirmed = () => checks.map(check => check().catch(unlessInterrupted))
   return [...problems, ...(await waitFor(run.cluster, unconfirmed, TIMEOUT))]
+}
+
+/** Pauses the Patroni clusters of these folders, which can lose etcd for a moment. */
+export async function pauseBeforeEnd(run: Run, folders: ClientFolder[], isUrgent: boolean): Promise<void> {
+  const prefixes = searchCluster(run.cluster).then(({ clusters }) =>
+    clusters
+      .filter(one => canDemote(one) && folders.some(({ access }) => isClientOf(access, one.prefix)))
+      .map(({ prefix }) => prefix),
+  )
+  if (!isUrgent) {
+    for (const prefix of await prefixes) await pausePatroni(run, prefix)
+    return
+  }
+  const problems = await prefixes.then(all => pauseAll(run, all)).catch(error => [unlessInterrupted(error)])
+  await run.report(problems.map(({ message }) => warning(`${message}. The run can demote PostgreSQL`)))
 }
 
 /** The prefixes that have a marker. @throws Problem exit 1 if the search fails */

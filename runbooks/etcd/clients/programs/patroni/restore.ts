@@ -1,10 +1,12 @@
-import { type Advice, notice, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
-import { onHost } from '../../../lib/ssh/arguments.ts'
-import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
-import { sh } from '../../../lib/steps/script.ts'
-import { commandLine } from '../../../lib/util/quote.ts'
-import { listedFew, names } from '../../../lib/util/text.ts'
-import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { type Advice, notice, type Problem, refused, warning } from '../../../../../lib/errors/problem.ts'
+import { onHost } from '../../../../../lib/ssh/arguments.ts'
+import type { Cluster, Host } from '../../../../../lib/steps/host.ts'
+import { commandLine } from '../../../../../lib/util/quote.ts'
+import { listedFew } from '../../../../../lib/util/text.ts'
+import { inspect } from '../../../cluster/state.ts'
+import { wrapperFile } from '../../../inventory/paths.ts'
+import { findPrefixes, listedNamespaces, memberToSearch } from '../../search.ts'
+import type { Restore, RestoreRun } from '../program.ts'
 import {
   MAX_COMMANDS,
   OTHER_UNIT,
@@ -12,51 +14,50 @@ import {
   RESTART_VIP_MANAGER,
   stopPatroni,
   systemctl,
-} from '../../etcd/clients/patroni-commands.ts'
-import {
-  findPatroni,
-  findPrefixes,
-  listedNamespaces,
-  memberToSearch,
-  type Patroni,
-} from '../../etcd/clients/search.ts'
-import { inspect, serving } from '../../etcd/cluster/state.ts'
-import { wrapperFile } from '../../etcd/inventory/paths.ts'
-import { confirmSetAside } from '../../etcd/service/set-aside.ts'
-import { bringsBackAccess } from './access.ts'
-import { mayBeDrill } from './drill.ts'
+} from './commands.ts'
+import { deleteElectionKeys, ELECTION_KEYS, ELECTION_PATTERNS } from './election-keys.ts'
 import { knownClusters, showsCurrentNodes } from './last-primary.ts'
-import type { RestoreRun } from './options.ts'
-import { QUICK } from './staging.ts'
+import { remindOfReplicas, restartKnownClusters, stopKnownReplicas } from './restore-nodes.ts'
+import { findPatroni, NAMESPACE, type Patroni } from './search.ts'
 
-/**
- * The keys below NAMESPACE/SCOPE/ by which Patroni chooses a primary (patroni/dcs/__init__.py). Their old values are never
- * right: --keys skips these keys, and a whole restore deletes them. A leader writes them again.
- * `value` identifies such a key in any namespace. It is an awk pattern for a Go string literal, without spaces and backslashes.
- */
-const ELECTION_KEYS = [
-  // Only the nodes in these two keys can become the leader.
-  { name: 'sync', value: '"sync_standby.":' },
-  { name: 'failsafe', value: '/patroni."' },
-  // A pending switchover.
-  { name: 'failover', value: '^"[{]."(leader|member).":' },
-  // The WAL position for `maximum_lag_on_failover`, and its older name.
-  { name: 'status', value: '"optime.":' },
-  { name: 'optime/leader', value: '.' },
-  // It has a lease, so --keys needs no pattern. It is last, because its deletion starts an election.
-  { name: 'leader' },
-]
-
-/** `NAME PATTERN NAME PATTERN …` for `compare_keys`. */
-export const ELECTION_PATTERNS = ELECTION_KEYS.flatMap(({ name, value }) =>
-  value ? [name, value] : [],
-).join(' ')
+export const restore: Restore = {
+  skippedKeys: ELECTION_PATTERNS,
+  // In a drill, the nodes of Patroni still reach their own etcd.
+  usesCluster: async cluster => (await knownClusters(cluster)).length > 0,
+  refusal: runningReplicas,
+  announce: async (run, mayBeDrill) => {
+    const unchecked = !mayBeDrill && !(await runningReplicas(run)) && (await uncheckedReplicas(run))
+    const restarts = (await knownClusters(run.cluster)).map(({ prefix, primary }) =>
+      notice(
+        `The restore stops Patroni (${prefix}) and PostgreSQL. It starts them again with the primary on ${primary.node.name}`,
+      ),
+    )
+    const remarks = [...(unchecked ? [unchecked] : []), ...restarts]
+    const lines = remarks.map(({ message }) => `${message}.`)
+    if (unchecked || (!mayBeDrill && (await patroniBefore(run)).isUsed))
+      lines.push('With authentication on, PostgreSQL becomes read-only until Patroni restarts.')
+    return { remarks, lines }
+  },
+  begin: async run => {
+    await knownClusters(run.cluster, { again: true })
+    const before = await patroniBefore(run)
+    return {
+      beforeStop: () => stopKnownReplicas(run),
+      restart: async (mayBeDrill, deliver) => {
+        await deleteElectionKeys(run, before.withoutReplicas)
+        return mayBeDrill ? [] : restartKnownClusters(run, deliver)
+      },
+      byHand: member => restartPatroni(member, before, run.options.own.has('set-up')),
+    }
+  },
+  afterGiveUp: remindOfReplicas,
+}
 
 /** What etcd shows about the Patroni clusters that the operator must restart. While etcd is down, it shows nothing. */
 async function search(cluster: Cluster) {
   const member = await memberToSearch(await inspect(cluster))
   const found = member && (await findPatroni(member))
-  const { patroni: prefixes = [], unread } = (member && (await findPrefixes(member))) ?? {}
+  const { prefixes = [], unread } = (member && (await findPrefixes(member, NAMESPACE.prefixesIn))) ?? {}
   const known = await knownClusters(cluster)
   const isLeft = (prefix: string) => !known.some(one => one.prefix === prefix)
   return {
@@ -72,13 +73,13 @@ const nodesWith = (role: 'primary' | 'replica', { nodes }: Patroni) =>
   nodes.filter(node => node.role === role)
 
 /** What the old cluster shows about Patroni, just before its members stop. */
-export type PatroniBefore = {
+type PatroniBefore = {
   isUsed: boolean
   /** The prefixes of the clusters that run only on their primary. Without that node, Patroni may only be locked out. */
   withoutReplicas: string[]
 }
 
-export async function patroniBefore({ cluster }: RestoreRun): Promise<PatroniBefore> {
+async function patroniBefore({ cluster }: RestoreRun): Promise<PatroniBefore> {
   const { prefixes, clusters, isListed } = await search(cluster)
   const alone = clusters.filter(
     one => nodesWith('primary', one).length === 1 && !nodesWith('replica', one).length,
@@ -104,7 +105,7 @@ const stopReplicas = (prefixes: string[]): Advice => [
 ]
 
 /** Refuses only what a serving etcd shows, so it blocks no restore of a cluster that is down. */
-export async function runningReplicas({ cluster, options }: RestoreRun): Promise<Problem | undefined> {
+async function runningReplicas({ cluster, options }: RestoreRun): Promise<Problem | undefined> {
   if (options.own.has('clients-updated') || !(await showsCurrentNodes(cluster))) return
   const { prefixes, clusters } = await search(cluster)
   const replicas = clusters.flatMap(one =>
@@ -134,51 +135,6 @@ async function uncheckedReplicas(run: RestoreRun): Promise<Problem | undefined> 
   })
 }
 
-/** Asks for the cluster's name before a restore. */
-export async function confirmRestore(run: RestoreRun, question: string, snapshot?: Snapshot) {
-  const { cluster, report, checkRealRun } = run
-  const replicas = await runningReplicas(run)
-  await checkRealRun('Check that no Patroni replica runs', replicas ?? false)
-  const hasClients = !(snapshot && (await mayBeDrill(run, snapshot)))
-  const unchecked = hasClients && !replicas && (await uncheckedReplicas(run))
-  // --confirm-cluster and --dry-run do not show the question.
-  const restarts = (await knownClusters(cluster)).map(({ prefix, primary }) =>
-    notice(
-      `The restore stops Patroni (${prefix}) and PostgreSQL. It starts them again with the primary on ${primary.node.name}`,
-    ),
-  )
-  await report(hasClients && bringsBackAccess(cluster), unchecked, restarts)
-
-  const empty = reachable((await inspect(cluster)).members).filter(member => !member.hasData)
-  const lines = [
-    question,
-    unchecked && `${unchecked.message}.`,
-    ...restarts.map(({ message }) => `${message}.`),
-    hasClients &&
-      (unchecked || (await patroniBefore(run)).isUsed) &&
-      'With authentication on, PostgreSQL becomes read-only until Patroni restarts.',
-    empty.length > 0 &&
-      `If this replaces lost machines of ${names(empty)}, those must stay off. Otherwise two clusters can run.`,
-  ]
-  await confirmSetAside(run, cluster.members, {
-    question: lines.filter(Boolean).join('\n'),
-    kept: 'the snapshot',
-  })
-}
-
-/** Only where no replica runs: without these keys, any running node can become the primary. */
-export async function deleteElectionKeys({ cluster, options, change }: RestoreRun, prefixes: string[]) {
-  if (!prefixes.length) return
-  const members = options.dryRun ? reachable(cluster.members) : serving(await inspect(cluster))
-  const keys = prefixes.flatMap(prefix => ELECTION_KEYS.map(({ name }) => prefix + name))
-  await change(
-    "Delete the old keys that choose Patroni's primary",
-    members.slice(0, 1),
-    member => member.change(QUICK)`${keys.map(key => sh`etcdctl del ${key}`)}`,
-    QUICK,
-  )
-}
-
 /** The same by hand, after the operator has stopped the replicas. */
 function deleteByHand(member: Host, prefixes: string[], isComplete: boolean): Advice {
   const names = ELECTION_KEYS.map(({ name }) => name).join(' ')
@@ -204,11 +160,11 @@ function deleteByHand(member: Host, prefixes: string[], isComplete: boolean): Ad
  * Patroni needs a restart, because etcd does not answer requests with a token from before the restore.
  * A watch of vip-manager can also wait for a revision that the restored cluster does not reach.
  */
-export async function restartPatroni(
+async function restartPatroni(
   member: Host,
   before: PatroniBefore,
   hasNewMachines: boolean,
-): Promise<{ isUsed: boolean; steps: Advice }> {
+): Promise<{ warning?: Problem; steps: Advice }> {
   const { prefixes, isComplete } = await search(member.cluster)
   const isUsed = before.isUsed || prefixes.length > 0
   const unchecked = prefixes.filter(prefix => !before.withoutReplicas.includes(prefix))
@@ -235,5 +191,6 @@ export async function restartPatroni(
     'Last, on each node, or vip-manager and confd miss the next switchover:',
     RESTART_VIP_MANAGER,
   ]
-  return { isUsed, steps }
+  const message = 'Patroni needs a restart: see “Restore under Patroni” in docs/patroni.md'
+  return { warning: isUsed ? warning(message) : undefined, steps }
 }

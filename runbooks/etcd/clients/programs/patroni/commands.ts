@@ -1,5 +1,5 @@
-import { type Advice, distinct } from '../../../lib/errors/advice.ts'
-import { command } from '../../../lib/util/quote.ts'
+import { type Advice, distinct } from '../../../../../lib/errors/advice.ts'
+import { command } from '../../../../../lib/util/quote.ts'
 
 // The commands that a run prints for Patroni's nodes. Each takes the prefixes of the clusters, such as /service/main/.
 

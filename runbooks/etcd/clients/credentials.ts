@@ -1,0 +1,169 @@
+import { EXIT } from '../../../lib/errors/exit-codes.ts'
+import { firstFailure, Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { inspect, serving } from '../cluster/state.ts'
+import { type ClientFolder, clientFolders, folderNames, hasNodes } from './access.ts'
+import { folderChanges } from './folder.ts'
+import { deliver, isBroken, ofAllNodes, stoppedDelivery } from './nodes/deliver.ts'
+import { foldersWithNodes, readNodes } from './nodes/delivery.ts'
+import type { NodeState } from './nodes/layout.ts'
+import { notCurrent } from './nodes/ready.ts'
+import { recordNodes } from './nodes/record.ts'
+import { programOf } from './programs/index.ts'
+import { existingFolders, notServing, otherCas, reportHandOuts, updateFolders } from './update-folders.ts'
+
+// The one order in which the credentials or the endpoints of clients change: see docs/decisions/026.
+
+type Change = {
+  /** The default is each folder that exists. */
+  folders?: ClientFolder[]
+  /** Writes the folders, and makes etcd accept them next to the old credentials. False ends the change. The default is `updateFolders`. */
+  issue?: () => Promise<unknown>
+  end?: End
+  /** The clients that restart even if their files stay. */
+  restarted?: (folder: ClientFolder) => boolean
+}
+
+/** How the old credentials end. */
+export type End = {
+  /** The clients that lose them. The default is all `folders`. */
+  of?: ClientFolder[]
+  /** The nodes that need the new credentials first. `working` leaves out a node whose client does not run. */
+  waitsFor: 'all' | 'reachable' | 'working' | 'none'
+  /** For a refusal: `the members still serve plain http`. */
+  state?: string
+  /** Without it, the caller ends them when the change has returned. */
+  work?: () => Promise<unknown>
+}
+
+/** Returns false if `issue` has. @throws Problem while the old credentials are valid, if a node that `end` waits for is not ready */
+export async function changeCredentials(run: Run, change: Change = {}): Promise<boolean> {
+  const { cluster } = run
+  const { folders = existingFolders(cluster), issue = () => updateFolders(run, folders), end } = change
+  const ending = (end?.of ?? folders).filter(hasNodes)
+  cluster.adoptsClients = run.options.adopt
+  const isAwaited = end !== undefined && end.waitsFor !== 'none' && ending.length > 0
+
+  // 1. Check that each node can take the change.
+  if (isAwaited)
+    await requireNodes(run, 'can take new files', end, await nodesWithNewFolders(cluster, ending))
+
+  // 2. Issue the new credentials. The old credentials keep working.
+  const isIssued = (await issue()) !== false
+
+  // 3. Deliver them, one node at a time. Each client is tested before and afterwards.
+  const { restarted } = change
+  if (isIssued)
+    await deliverFolders(run, folders, { restarted, ending: end?.waitsFor === 'none' ? ending : [] })
+
+  // 4. Verify that the nodes use them.
+  if (isAwaited) await requireNodes(run, 'use their new files', end, await readNodes(cluster, ending), true)
+
+  // 5. End the old credentials. A client can then need a last change, such as its own user again.
+  if (isIssued && end?.work) {
+    await endCredentials(run, ending, end.waitsFor === 'none', end.work)
+    await deliverFolders(run, ending, { ending })
+  }
+  return isIssued
+}
+
+/** Step 5 alone, for credentials that must end before a delivery. `isUrgent`: no client can stop it. */
+export async function endCredentials(
+  run: Run,
+  folders: ClientFolder[],
+  isUrgent: boolean,
+  work: () => Promise<unknown>,
+): Promise<void> {
+  for (const [program, own] of Map.groupBy(folders.filter(hasNodes), programOf))
+    await program.beforeEnd?.(run, own, isUrgent)
+  await work()
+}
+
+/** For `run.atEnd`. Without `nodes`, it reads no host while the folders are up to date. */
+export async function updateClientCredentials(run: Run, change: Change = {}): Promise<void> {
+  // With --limit, a run must not restart the clients on other machines.
+  const isChosen = (folder: ClientFolder) => !run.options.limit.length || !hasNodes(folder)
+  const folders = (change.folders ?? existingFolders(run.cluster)).filter(isChosen)
+  if (folders.length && (await changeCredentials(run, { ...change, folders }))) await reportHandOuts(run)
+}
+
+/** Reads the nodes as if the folders that do not exist yet were written. */
+async function nodesWithNewFolders(cluster: Cluster, folders: ClientFolder[]) {
+  const { plannedFolders } = cluster
+  const existing = new Set(foldersWithNodes(cluster, folders))
+  const missing = folders.filter(folder => !existing.has(folder))
+  // `issue` reports a folder that cannot be written.
+  const changes = attempt(() => folderChanges(cluster, missing)) ?? []
+  cluster.plannedFolders = new Map([
+    ...(plannedFolders ?? []),
+    ...changes.map(one => [one.folder.user, one.planned] as const),
+  ])
+  const nodes = await readNodes(cluster, foldersWithNodes(cluster, folders))
+  cluster.plannedFolders = plannedFolders
+  return nodes
+}
+
+async function requireNodes(run: Run, what: string, end: End, nodes: NodeState[], isDelivered = false) {
+  const { cluster, checkRealRun } = run
+  const { waitsFor, state } = end
+  const faultOf = (one: NodeState) => {
+    if (waitsFor !== 'all' && one.node.unreachable) return
+    // `issue` creates a missing user.
+    if (!isDelivered) return one.problem?.kind === 'no-user' ? undefined : one.problem
+    return waitsFor === 'working' && isBroken(one) ? undefined : notCurrent(one)
+  }
+  const byFolder = [...Map.groupBy(nodes, ({ folder }) => folder)]
+  const stopped = stoppedDelivery(
+    cluster,
+    byFolder.map(([folder]) => folder),
+  )
+  const missed =
+    waitsFor !== 'reachable' &&
+    (await firstFailure(
+      byFolder.map(([folder, own]) => programOf(folder).missedNodes?.(folder, own, cluster)),
+    ))
+  const problem = stopped ?? ofAllNodes(nodes.flatMap(one => faultOf(one) ?? [])) ?? missed
+  const own = problem && problem.exit === EXIT.failed && problem.details.state
+  await checkRealRun(
+    `Check that the nodes of the clients ${what}`,
+    problem &&
+      new Problem(problem.exit, problem.message, {
+        ...problem.details,
+        state: [own, state].filter(Boolean).join('; '),
+      }),
+  )
+}
+
+const withoutTls = async (cluster: Cluster) =>
+  serving(await inspect(cluster)).some(({ tlsPhase = 'plain' }) => tlsPhase === 'plain') &&
+  refused('the members do not use TLS', { next: runbookCommand('all') })
+
+async function deliverFolders(run: Run, all: ClientFolder[], options: Parameters<typeof deliver>[2]) {
+  const { cluster, report } = run
+  const chosen = new Set(all.map(({ user }) => user))
+  // A folder that this run has written has other earlier versions.
+  const folders = foldersWithNodes(
+    cluster,
+    clientFolders(cluster).filter(({ user }) => chosen.has(user)),
+  )
+  if (!folders.length) return
+  const obstacle = await firstFailure(
+    notServing(cluster),
+    !run.options.dryRun && [withoutTls(cluster), otherCas(cluster)],
+  )
+  if (obstacle)
+    return report(
+      warning(`Cannot deliver ${folderNames(cluster, folders)} yet: ${obstacle.message}`, {
+        ...obstacle.details,
+        state: undefined,
+      }),
+    )
+  const ready = (await readNodes(cluster, folders)).filter(({ delivery }) => delivery)
+  await recordNodes(
+    run,
+    ready.map(({ folder, node }) => ({ user: folder.user, address: node.address })),
+  )
+  await deliver(run, folders, options)
+}

@@ -1,0 +1,174 @@
+import { dirname } from 'node:path'
+import { failed, refused } from '../../../../../lib/errors/problem.ts'
+import { sha256 } from '../../../../../lib/resources/files.ts'
+import type { Cluster, Host } from '../../../../../lib/steps/host.ts'
+import type { Service } from '../../../../../lib/steps/rolling-restart.ts'
+import type { Run } from '../../../../../lib/steps/run.ts'
+import { sh } from '../../../../../lib/steps/script.ts'
+import { waitFor } from '../../../../../lib/steps/wait.ts'
+import type { ClientFolder } from '../../access.ts'
+import { inDirectory, tlsFiles } from '../../installed-files.ts'
+import { areCurrent, entriesIn } from '../../nodes/endpoints.ts'
+import { folderFiles, folderText, requireNoOtherUse } from '../../nodes/files.ts'
+import type { Layout, LayoutOf } from '../../nodes/layout.ts'
+import { passwordNotSet, readAuth, usableLogin } from '../../nodes/login.ts'
+import { findPrograms, groupOf, unitProcess, unknownLayout } from '../../nodes/processes.ts'
+import { asValues, type Edits, editYaml, parseYaml, settingsFile } from '../../nodes/settings.ts'
+import { findPatroniOn, nodeStateFile, readPostgres } from './find.ts'
+import { type PatroniKeys, readPatroniKeys } from './keys.ts'
+import { notPaused, pausePatroni } from './pause.ts'
+import { vipManagerFile } from './vip-manager.ts'
+
+// Patroni reads its certificates for each connection. It needs a restart only for new settings under `etcd3`.
+// vip-manager and confd read everything only at startup.
+
+/** The other ways to name endpoints under `etcd3`. Patroni prefers some of them to `hosts`. */
+const OTHER_ENDPOINTS = ['host', 'url', 'proxy', 'srv', 'srv_suffix']
+const NO_LOGIN = { username: undefined, password: undefined }
+
+export const places = (folder: ClientFolder) => inDirectory(folder, '/etc/patroni/etcd', 'postgres')
+
+const withoutPatroni = async (node: Host, folder: ClientFolder): Promise<Layout> => {
+  const { owner: user } = places(folder)
+  const owner = { user, group: await groupOf(node, user) }
+  return {
+    user,
+    files: await folderFiles(node, folder, tlsFiles(folder, places(folder)), owner),
+    processes: [],
+    endpoints: [],
+    isDown: true,
+    leftToDo: refused(`Patroni does not run on ${node.name}, as the main process of a unit`, {
+      next: 'start it with patroni.yml from the folder. Its certificates are installed. Then run the same command again',
+    }),
+  }
+}
+
+export const layout: LayoutOf = async (node, folder, isResumed) => {
+  const { cluster } = node
+  const certificates = tlsFiles(folder, places(folder))
+  const [found, confd] = await Promise.all([
+    findPatroniOn(node, folder),
+    findPrograms(node, 'confd'),
+    requireNoOtherUse(node, folder, certificates),
+  ])
+  if (!found) return withoutPatroni(node, folder)
+  const { patroni, vipManagers, settings, values, prefix, name } = found
+  const { unit, user, group, script, config } = patroni
+  const paths = certificates.map(({ path }) => path)
+  const { etcd3, ...others } = values
+  const shared = paths.find(path => JSON.stringify(others).includes(`"${path}"`))
+  if (shared) throw unknownLayout(`${config} also uses ${shared} outside of etcd3`)
+  if (found.stopsPostgres)
+    throw unknownLayout(`${unit} lacks KillMode=process, so its restart would stop PostgreSQL`)
+  if (confd.some(one => !one.unit)) throw unknownLayout('confd has no unit, so the run cannot restart it')
+
+  const current = asValues(etcd3) ?? {}
+  const [{ isOn }, login] = await Promise.all([readAuth(cluster), usableLogin(cluster, folder, current)])
+  // An old Patroni does not start with a password while authentication is off. Just before the switch, it only reloads.
+  const reloads = !isOn && cluster.isAuthPlanned === true
+  const ofFolder = asValues(parseYaml(folderText(cluster, folder, 'patroni.yml'))?.etcd3) as Edits
+  const { username: _user, password: _password, ...wanted } = ofFolder
+  const edits: Edits = {
+    ...Object.fromEntries(OTHER_ENDPOINTS.map(key => [key, undefined])),
+    ...wanted,
+    ...(isOn || reloads ? login : NO_LOGIN),
+  }
+  if (areCurrent(node, entriesIn(current.hosts))) delete edits['hosts']
+  const edited = editYaml(settings, edits, 'etcd3')
+
+  // Others edit the settings too. So a file of its own shows when the settings for etcd have last changed.
+  const stamp = nodeStateFile(node, folder, 'etcd3.sha256')
+  const watcher = async (unit: string, alsoRestartsFor?: string) => {
+    const process = await unitProcess(node, unit, [...paths, stamp])
+    return process && { ...process, alsoRestartsFor }
+  }
+  const [own, ofVipManagers, postgres, process, hasStamp] = await Promise.all([
+    settingsFile(node, settings, edited, { group, hasPassword: isOn || reloads }),
+    Promise.all(vipManagers.map(one => vipManagerFile(node, folder, one, login))),
+    readPostgres(node, values),
+    unitProcess(node, unit, [stamp]),
+    node.file(stamp),
+  ])
+  const watchers = await Promise.all([
+    ...vipManagers.map((one, at) => watcher(one.unit, ofVipManagers[at]!.path)),
+    ...confd.map(one => watcher(one.unit!)),
+  ])
+  const isLoaded =
+    !hasStamp &&
+    !edited.keys.length &&
+    !(process?.pid && (await node.output(sh`newer_than_process ${process.pid} ${settings.path}`)))
+  const patronictl = `${dirname(script)}/patronictl`
+  return {
+    user,
+    files: [
+      ...(await folderFiles(node, folder, certificates, patroni)),
+      own,
+      ...ofVipManagers,
+      {
+        path: stamp,
+        content: `${sha256(JSON.stringify([wanted, isOn ? login : NO_LOGIN]))}\n`,
+        mode: '0600',
+        isLoaded,
+      },
+      found.record,
+    ],
+    processes: [
+      process && {
+        ...process,
+        // A node that has crashed returns only if a delivery has caused that.
+        isCrashing: isResumed && process.isCrashing,
+        alsoRestartsFor: settings.path,
+        ...(reloads && { restart: sh`systemctl kill --kill-who=main --signal=HUP ${unit}` }),
+      },
+      ...watchers,
+    ].flatMap(one => one ?? []),
+    // A new connection, with the new files and settings.
+    test: sh`
+      can_read ${user} ${[...paths, settings.path]}
+      ${reloads ? [] : sh`runuser -u ${user} -- timeout 60 ${(await node.file(patronictl)) ? patronictl : 'patronictl'} -c ${config} list >/dev/null`}`,
+    endpoints: found.endpoints,
+    isDown: !process?.pid,
+    leftToDo: isOn && !login ? passwordNotSet(folder) : undefined,
+    identity: { prefix, name },
+    isLast: async () => {
+      const { leader } = await readPatroniKeys(cluster, prefix)
+      // Without a leader, the first node that reaches etcd can become the primary.
+      return leader ? String(leader.value) === name : postgres.hasUpstream
+    },
+    beforeRestarts: async (run, restarts) =>
+      !reloads && restarts.some(one => one.name === unit) ? pauseForRestart(run, prefix, name, postgres) : {},
+  }
+}
+
+/** Returns the checks before and after the restart of this node's Patroni. */
+async function pauseForRestart(
+  run: Run,
+  prefix: string,
+  name: string,
+  { runsPostgres, remembersPause, upstream }: Awaited<ReturnType<typeof readPostgres>>,
+): Promise<Partial<Service>> {
+  const { cluster, options } = run
+  // A new cluster waits for etcd, and has nothing to protect.
+  const needsPause = runsPostgres || (await readPatroniKeys(cluster, prefix)).isInitialized
+  if (needsPause) await pausePatroni(run, prefix)
+  const before = await readPatroniKeys(cluster, prefix)
+  // A node that has lost etcd has no key. Only a restart can bring such a replica back, although it stops that replica.
+  const needed = runsPostgres && !remembersPause && !upstream ? name : undefined
+  return {
+    blocked: () => needsPause && !options.dryRun && notPaused(cluster, prefix, needed),
+    unavailable: () => waitFor(cluster, () => notBack(cluster, prefix, name, before), 60),
+  }
+}
+
+/** A restarted Patroni gets a new lease. If it was the leader, its key moves to that lease. */
+async function notBack(cluster: Cluster, prefix: string, name: string, before: PatroniKeys) {
+  const { nodes, leader } = await readPatroniKeys(cluster, prefix)
+  const lease = nodes.get(name)?.lease
+  if (!lease || lease === before.nodes.get(name)?.lease)
+    return failed(`Patroni (${prefix}) has not reached etcd`)
+  return (
+    String(before.leader?.value) === name &&
+    leader?.lease !== lease &&
+    failed(`Patroni (${prefix}) has not taken its lead again`)
+  )
+}

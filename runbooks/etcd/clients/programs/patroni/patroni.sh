@@ -1,0 +1,37 @@
+# shellcheck shell=sh
+# Reads Patroni and vip-manager, on the members and on their nodes.
+
+# A client chooses its name. JSON escapes its quotes, so each pattern needs the name of a field.
+refused_requests() { # SECONDS USER...: prints how many recent requests had no user, or a wrong password for one of these users
+  since=$1
+  shift
+  journalctl -q -u etcd --since "-${since}s" -n 2000 -o cat 2>/dev/null | grep -cF \
+    -e '"msg":"cannot find a user for permission check","user-name":""' \
+    -e "$(printf '"msg":"invalid password","user-name":"%s"\n' "$@")" || :
+}
+
+# A client also chooses its values. So this stops after 15 seconds or 8 MB, and cuts each line at 200 kB.
+patroni_values() { # PREFIXES ETCDCTL...: prints two lines of JSON for each line of PREFIXES: config and members
+  prefixes=$1
+  shift
+  read -r began _ </proc/uptime
+  printf '%s\n' "$prefixes" | while IFS= read -r prefix; do
+    read -r now _ </proc/uptime
+    [ $((${now%.*} - ${began%.*})) -lt 15 ] || break
+    printf '%s\n' "$("$@" get "${prefix}config" -w json </dev/null 2>&1 | head -c 200000 | tail -n 1)" \
+      "$("$@" get --prefix "${prefix}members/" --limit=100 -w json </dev/null 2>&1 | head -c 200000 | tail -n 1)"
+  done | head -c 8000000
+}
+
+upstream_of() { # DATA_DIRECTORY CONFIG_DIRECTORY: prints the host that a replica streams from. Fails without a database
+  [ -f "$1/PG_VERSION" ] && [ -f "$2/postgresql.conf" ] || return
+  # A promoted node keeps its primary_conninfo until it restarts.
+  [ -f "$1/standby.signal" ] || [ -f "$1/recovery.conf" ] || return 0
+  for path in "$2/postgresql.conf" "$1/recovery.conf"; do
+    [ ! -f "$path" ] || sed -nE "s/^primary_conninfo *=.*[' ]host=([^' ]+).*/\1/p" "$path" || return
+  done
+}
+
+runs_patroni_primary() { # a PostgreSQL replica has no WAL writer
+  runs_service '/bin/patron[i]$' && runs_service '^postgres: .*walwriter'
+}

@@ -1,0 +1,78 @@
+import { refused } from '../../../../../lib/errors/problem.ts'
+import { sh } from '../../../../../lib/steps/script.ts'
+import { template } from '../../../config/template.ts'
+import { type ClientFolder, usesGateway } from '../../access.ts'
+import { inDirectory, tlsFiles } from '../../installed-files.ts'
+import { folderFiles, folderText, readSmallFile, requireNoOtherUse } from '../../nodes/files.ts'
+import type { LayoutOf } from '../../nodes/layout.ts'
+import { passwordNotSet, usableLogin } from '../../nodes/login.ts'
+import { groupOf, unitProcess } from '../../nodes/processes.ts'
+
+// The inventory has the directory, the owner, the unit and the check of a service.
+
+export const places = (folder: ClientFolder) =>
+  inDirectory(folder, folder.access.directory ?? '', folder.access.owner ?? 'root')
+
+const endpointsIn = (variables = '') => /ETCDCTL_ENDPOINTS=(.*)/.exec(variables)?.[1]
+
+/** The folder's certificates, etcdctl.env and any password, in one directory. */
+export const layout: LayoutOf = async (node, folder, isResumed) => {
+  const { cluster } = node
+  const { directory = '', unit, check } = folder.access
+  const { owner: user } = places(folder)
+  const certificates = tlsFiles(folder, places(folder))
+  const environment = { name: 'etcdctl.env', path: `${directory}/etcdctl.env`, isPrivate: false }
+  const password = { name: 'password', path: `${directory}/password`, isPrivate: true }
+  const [group, variables, current] = await Promise.all([
+    groupOf(node, user),
+    readSmallFile(node, environment.path),
+    usesGateway(folder.access) && readSmallFile(node, password.path),
+    requireNoOtherUse(node, folder, certificates),
+  ])
+  const login =
+    current !== false &&
+    (await usableLogin(cluster, folder, { username: folder.user, password: current?.trim() }))
+  const username = login ? login.username : folder.user
+  // A program can have its user name in its own settings. So `password` always belongs to that user.
+  if (username !== folder.user) password.path += '.next'
+  const installed = [...certificates, environment, ...(login ? [password] : [])]
+  const paths = installed.map(({ path }) => path)
+  const [files, process] = await Promise.all([
+    folderFiles(node, folder, installed, { user, group }),
+    unit ? unitProcess(node, unit, paths) : undefined,
+  ])
+  if (unit && !process)
+    throw refused(`${node.name} has no unit ${unit}`, {
+      next: `install the client there, or correct access.${folder.user}.unit. Then run the same command again`,
+    })
+
+  // The file in the folder finds its own directory, which only a shell can do.
+  const ofFolder = folderText(cluster, folder, environment.name)
+  const content = template('clients/service/etcdctl.env', {
+    endpoints: endpointsIn(ofFolder) ?? '',
+    directory,
+    user: folder.user,
+    username,
+    passwordFile: ofFolder.includes('ETCDCTL_USER=') && password.path,
+  })
+  const isStopped = process && !process.pid && !process.isCrashing && !isResumed
+  const failure = `the check of ${folder.user} fails`
+  return {
+    user,
+    // A name such as billing.key can also be that of the program's own server.
+    files: files.map(file => ({
+      ...file,
+      ...(file.path === environment.path && { content }),
+      isUnmanaged: file.keepsCopy,
+    })),
+    processes: process ? [process] : [],
+    test: sh`can_read ${user} ${paths}`,
+    check:
+      check && !isStopped
+        ? seconds => sh`retry_for ${seconds} ${failure} timeout 10 sh -c ${check}`
+        : undefined,
+    endpoints: endpointsIn(variables)?.split(',') ?? [],
+    isDown: Boolean(process && !process.pid),
+    leftToDo: current !== false && !login ? passwordNotSet(folder) : undefined,
+  }
+}

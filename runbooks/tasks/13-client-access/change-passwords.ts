@@ -1,0 +1,79 @@
+import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { type ClientFolder, clientFolders, hasNodes, roleOf, secondUser } from '../../etcd/clients/access.ts'
+import { changeCredentials } from '../../etcd/clients/credentials.ts'
+import { readNodes } from '../../etcd/clients/nodes/delivery.ts'
+import { notCurrent } from '../../etcd/clients/nodes/ready.ts'
+import { acceptsPassword, addUser } from '../../etcd/clients/passwords.ts'
+import { readUsersAndRoles } from '../../etcd/clients/users.ts'
+import { endWatches, markOpenWatches } from '../../etcd/service/revoke.ts'
+import { allUsers, type UserResource } from './user-resources.ts'
+
+// An etcd user has one password. So the nodes log in as a second user with the new password, until their own user has it too.
+
+/** `mustEnd`: no node that fails keeps the old passwords valid. */
+export async function changePasswords(run: Run, member: Host, folders: ClientFolder[], mustEnd: boolean) {
+  if (!folders.length) return
+  await changeCredentials(run, {
+    folders,
+    issue: () =>
+      run.ensure('Create second users with the new passwords', [member], () =>
+        folders.map(folder => withSecondUser(folder, mustEnd)),
+      ),
+    end: {
+      waitsFor: mustEnd ? 'none' : 'working',
+      state: 'the old passwords still work. To end them although that locks a node out, add --now',
+      work: async () => {
+        await markOpenWatches(run, member)
+        await run.ensure('Replace the old passwords', [member], host => allUsers(host, [], folders))
+        await endWatches(run)
+      },
+    },
+  })
+}
+
+const withSecondUser =
+  (folder: ClientFolder, mustEnd: boolean): UserResource =>
+  async member => {
+    const name = secondUser(folder.user)
+    const { users } = await readUsersAndRoles(member, [name])
+    const isOutdated = users.has(name) && !(await acceptsPassword(member, folder, name))
+    if (isOutdated && !mustEnd)
+      throw refused(`The password of ${folder.user} has changed again, before the last change was finished`, {
+        because: `some nodes may log in as ${name}, with the password of that change`,
+        next: [
+          'put that password back into the folder, and run this again. Or lock those nodes out until their delivery:',
+          runbookCommand('13-client-access', '--now'),
+        ],
+      })
+    if (!isOutdated && users.get(name)?.length) return
+    const script = sh`
+      ${isOutdated ? sh`etcdctl user delete ${name}` : []}
+      ${isOutdated || !users.has(name) ? addUser(folder, name) : []}
+      etcdctl user grant-role ${name} ${roleOf(folder.user, folder.access)}`
+    return { resource: `user ${name}`, how: `create, with the rights of ${folder.user}`, script }
+  }
+
+/** A second user stays while a node may still log in with it. `all`: also then. */
+export async function deleteSecondUsers({ cluster, ensure }: Run, member: Host, all = false) {
+  const { users } = await readUsersAndRoles(member)
+  const folders = clientFolders(cluster).filter(
+    ({ user }) => users.has(secondUser(user)) || member.wouldChange(`user ${secondUser(user)}`),
+  )
+  const nodes = all ? [] : await readNodes(cluster, folders.filter(hasNodes))
+  const isUsed = async (folder: ClientFolder) =>
+    nodes.some(one => one.folder === folder && notCurrent(one)) ||
+    (!all && !cluster.isPlan() && !(await acceptsPassword(member, folder)))
+  const used = await Promise.all(folders.map(isUsed))
+  const names = folders.flatMap(({ user }, at) => (used[at] ? [] : secondUser(user)))
+  if (names.length) await ensure('Delete the second users', [member], () => names.map(withoutUser))
+}
+
+const withoutUser =
+  (name: string): UserResource =>
+  async member =>
+    (await readUsersAndRoles(member)).users.has(name) || member.wouldChange(`user ${name}`)
+      ? { resource: `second user ${name}`, how: 'remove', script: sh`etcdctl user delete ${name}` }
+      : undefined

@@ -1,0 +1,77 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { refused, stopIf } from '../../../lib/errors/problem.ts'
+import { textOf } from '../../../lib/resources/local-files.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listedFew } from '../../../lib/util/text.ts'
+import { certificatesOf, clientFolders } from '../../etcd/clients/access.ts'
+import { providedClientPair } from '../../etcd/clients/folder.ts'
+import {
+  changedNodes,
+  describeNodes,
+  type RecordedNode,
+  recordNodes,
+} from '../../etcd/clients/nodes/record.ts'
+import { inspectCertificate } from '../../etcd/pki/certificate.ts'
+import { type Recorded, retire } from '../../etcd/pki/local-record.ts'
+import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
+
+// All nodes of a client share its credentials. So when one leaves, the others get new credentials, and the old ones end.
+
+const RUNBOOK = '13-client-access'
+
+/** Returns the certificates that it has marked as revoked. */
+export async function retireRemovedNodes(run: Run): Promise<Recorded[]> {
+  const { cluster, options, agreeByName } = run
+  const { leaving, returning } = await changedNodes(cluster)
+  // With --yes alone, the delivery refuses these nodes.
+  if (returning.length && (!options.yes || options.confirmCluster)) {
+    await agreeByName(`An earlier run has ended the access of ${describeNodes(returning)}. Give it back?`)
+    await recordNodes(
+      run,
+      returning.map(one => ({ ...one, isRetired: false })),
+    )
+  }
+
+  const { byHand = [], removed = [] } = Object.groupBy(leaving, ({ user }) =>
+    cluster.access![user]!.nodes ? 'removed' : 'byHand',
+  )
+  const owners = describeNodes(byHand)
+  const question = `Without the key nodes, no run delivers to ${owners}, and their files keep working. Forget these nodes?`
+  if (byHand.length && (await confirmRemoval(run, { owners, question, runbook: RUNBOOK })))
+    await recordNodes(run, [], byHand)
+  return removed.length ? endAccess(run, removed) : []
+}
+
+async function endAccess(run: Run, nodes: RecordedNode[]): Promise<Recorded[]> {
+  const { cluster, changeLocally, atEnd } = run
+  const owners = describeNodes(nodes)
+  const folders = clientFolders(cluster).filter(({ user }) => nodes.some(one => one.user === user))
+  const provided = folders.map(folder => providedClientPair(cluster, folder)?.file)
+  const next = provided.map(file => file?.certificates[0]?.serialNumber)
+  const shared = provided.filter(
+    (file, at) => file && next[at] === inspectCertificate(textOf(folders[at]!.certificate) ?? '')?.serial,
+  )
+  if (shared.length) {
+    const refusal = refused(`${owners} keeps its access, because the other nodes have the same certificate`, {
+      state: 'all other steps are done',
+      next: `replace ${listedFew(shared.map(file => file!.shown))} with a new certificate for a new key. Then run this again`,
+    })
+    atEnd(() => stopIf(refusal))
+    return []
+  }
+
+  const users = folders.map(({ user }) => user)
+  const question = `The certificates and the password that ${owners} has stop working permanently. The other nodes get new ones first. Revoke them?`
+  if (!(await confirmRemoval(run, { owners, question, runbook: RUNBOOK }))) return []
+  const certificates = certificatesOf(cluster, users).filter(({ serial }) => !next.includes(serial))
+  await changeLocally(`Revoke the credentials of ${owners}`, () => {
+    retire(cluster, certificates)
+    for (const { path } of folders) rmSync(join(path, 'password'), { force: true })
+  })
+  await recordNodes(
+    run,
+    nodes.map(one => ({ ...one, isRetired: true })),
+  )
+  return certificates
+}
