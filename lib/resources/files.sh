@@ -141,22 +141,24 @@ remove_file() { # PATH: only files these runbooks made; data directories are nev
 put_file_as() { # USER PATH MODE GROUP PAYLOAD: the group is only a wish
   give_directory "$1" "${2%/*}"
   # shellcheck disable=SC2016 # expands in the inner shell
-  runuser -u "$1" -- sh -ec 'umask 022 && mkdir -p "${1%/*}"
-    staged=${1%/*}/.${1##*/}.new
-    rm -f "$staged" && umask 077 && cat >"$staged"
-    if chgrp "$3" "$staged" 2>/dev/null; then chmod "$2" "$staged"; else chmod "$2" "$staged"; chmod g=o "$staged"; fi
-    sync "$staged" && mv -fT "$staged" "$1" && sync "${1%/*}"' - "$2" "$3" "$4" <"$SESSION/$5" >"$SESSION/out" 2>&1 ||
+  runuser -u "$1" -- sh -ec 'staged=${1%/*}/.${1##*/}.new mode=$2 others=${2#"${2%?}"}
+    umask 022; mkdir -p "${1%/*}"; rm -f "$staged"
+    umask 077; cat >"$staged"
+    chgrp "$3" "$staged" 2>/dev/null || mode=${2%??}$others$others
+    chmod "$mode" "$staged" && sync "$staged" && mv -fT "$staged" "$1" && sync "${1%/*}"' - "$2" "$3" "$4" <"$SESSION/$5" >"$SESSION/out" 2>&1 ||
     { cat "$SESSION/out" >&2 && die "$1 cannot write $2"; }
 }
 
 # The user can already replace a directory in a directory that they own. After `cd`, no link can redirect the change.
-give_directory() ( # USER DIRECTORY: only a directory of root that all users can read
-  cd -P "$2" 2>/dev/null || exit 0
-  [ "$(stat -c %U:%a .)" != root:755 ] || [ "$(stat -c %U ..)" != "$1" ] || chown "$1" .
-)
+enter_givable() { # USER DIRECTORY: only a directory of root that all users can read, and never through a link
+  cd -P "$2" 2>/dev/null && [ "$PWD" = "$2" ] && [ "$(stat -c %U:%a .) $(stat -c %U ..)" = "root:755 $1" ]
+}
+
+give_directory() (! enter_givable "$@" || chown "$1" .) # USER DIRECTORY
 
 # Shown as: keep $2 as $2.before, as the user $1
 keep_before_as() { # USER PATH
   give_directory "$1" "${2%/*}"
-  runuser -u "$1" -- cp -pT --backup=numbered "$2" "$2.before" </dev/null
+  # shellcheck disable=SC2016 # expands in the inner shell
+  runuser -u "$1" -- sh -c 'cp -pT --backup=numbered "$1" "$1.before" && sync "$1.before"' - "$2" </dev/null
 }

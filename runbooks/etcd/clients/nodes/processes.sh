@@ -53,7 +53,7 @@ wait_stable() { # UNIT
 
 # Shown as: try for up to $1 s: $3 $4 $5 $6 $7
 retry_for() { # SECONDS MESSAGE COMMAND...: tries at least once
-  end=$(($(date +%s) + $1)) message="$2 after $1 s" announcement=''
+  end=$(($(date +%s) + $1)) message="$2 after $1 s"
   shift 2
   until "$@" >"$SESSION/out" 2>&1; do
     [ "$(date +%s)" -lt $end ] || die_with_output "$message"
@@ -67,7 +67,7 @@ write_obstacle() { # USER DIRECTORY: prints `full` or `closed`, unless the user 
   # Root can use the reserved blocks.
   stat -f -c '%f %a %S %c %d' "$place" | awk -v user="$1" '
     (user == "root" ? $1 : $2) * $3 < 500000 || ($4 && $5 < 20) { print "full"; exit 1 }' || return 0
-  if [ "$1" = root ] || { [ "$place" = "$2" ] && [ "$(stat -c %U:%a "$2")" = root:755 ]; }; then
+  if [ "$1" = root ] || (enter_givable "$@"); then
     [ -w "$place" ] || echo closed # put_file_as gives such a directory to the user
   else
     runuser -u "$1" -- test -w "$place" </dev/null || echo closed

@@ -69,7 +69,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     test: sh`can_read ${user} ${paths}`,
     check:
       check && !isStopped
-        ? seconds => sh`retry_for ${seconds} ${failure} timeout 10 sh -c ${check}`
+        ? seconds => sh`retry_for ${seconds} ${failure} timeout -vk 1 10 sh -c ${check}`
         : undefined,
     endpoints: endpointsIn(variables)?.split(',') ?? [],
     isDown: Boolean(process && !process.pid),
