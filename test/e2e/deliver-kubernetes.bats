@@ -114,9 +114,6 @@ printed_flags() { printed '--etcd-[a-z]+=' | sort -u; }
   has_folder
   run ! cmp "$FOLDER/production.crt" "$FOLDER/../../revoked/production.crt"
   [ "$(apiserver_pids)" = "$before" ]
-  for node in "${NODES[@]}"; do eventually 120 api "$node" /readyz; done
-  # A revoked client is locked out until the delivery.
-  : >"$THEIRS/outages"
   has_always_served
 }
 

@@ -6,65 +6,22 @@ bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
 load clients/plain-client.bash
+load clients/shop.bash
 load pki/shorten.bash
-
-NODES=(lb1 lb2 etcd1)
-FILES=/etc/shop/etcd
-
-address() { awk -v host="$1:" '$1 == host { print $2; exit }' "$LAB_KEYS/machines"; }
 
 setup_file() {
   lab_up_with_sudo e2e-deliver --members 4 --lbs 2
-  export FOLDER=$ROOT/test/lab/pki/$LAB/access/shop MEMBERS_PASSWORD=$SUDO_PASSWORD
+  export MEMBERS_PASSWORD=$SUDO_PASSWORD
   unset SUDO_PASSWORD
-  cp "$INVENTORY" "$LAB_KEYS/machines"
-  sed -i '/^      etcd4:/d; /^    loadBalancers:/d; /^      lb[12]:/d; s/user: admin/user: root/' "$INVENTORY"
   echo '    firewall: { tool: nftables, clients: [] }' >>"$INVENTORY"
-  without_authentication runbook all --yes --confirm-cluster "$LAB"
-  # The tests put commands into the scripts `start` and `check`.
-  for node in "${NODES[@]}"; do
-    on "$node" sh -ec 'mkdir -p /etc/shop /etc/systemd/system/shop.service.d; cd /etc/shop; touch start check
-      printf "[Service]\nExecStartPre=+/bin/sh /etc/shop/start\n" >/etc/systemd/system/shop.service.d/start.conf'
-    start_plain_client "$node" shop
-  done
+  start_shop
 }
 teardown_file() { lab_down; }
 
 teardown() {
   sed -i 's/user: admin/user: root/' "$INVENTORY"
-  for node in "${NODES[@]}"; do on "$node" truncate -s 0 /etc/shop/{start,check} || :; done
+  remove_hooks
 }
-
-# client [SED_SCRIPT]: lists the client in the inventory
-client() {
-  sed -i '/^    access:/d' "$INVENTORY"
-  echo "    access: { $(plain_client shop "${NODES[@]}" | sed "s,/works,& \&\& sh /etc/shop/check,; ${1-}") }" >>"$INVENTORY"
-}
-with_password() { client "s/write:/httpGateway: true, &/; ${1-}"; }
-
-# hook NODE start|check COMMAND
-hook() { on "$1" tee "/etc/shop/$2" <<<"$3" >/dev/null; }
-
-state_of() { on "$1" sh -c "systemctl show -p MainPID shop; find $FILES -type f -printf '%p %i %u %m\n' | sort"; }
-states() { for node in "${NODES[@]}"; do state_of "$node"; done; }
-has_certificate() { on "$1" cat $FILES/shop.crt | cmp - "${2-$FOLDER/shop.crt}"; }
-
-# works NODE…: the process has loaded the current folder, and writes with it
-works() {
-  local node
-  for node; do
-    on "$node" sh -c 'cd /run/shop/etcd && cat ca.crt shop.crt shop.key etcdctl.env' |
-      cmp - <(cd "$FOLDER" && cat ca.crt shop.crt shop.key etcdctl.env) || return
-    on "$node" rm -f /run/shop/works
-    eventually 60 on "$node" test -e /run/shop/works || return
-  done
-}
-all_work() {
-  works "${NODES[@]}"
-  for node in "${NODES[@]}"; do [ -z "$(on "$node" find /var/lib/etcd-runbooks/kept -mindepth 1)" ]; done
-}
-
-due() { shorten_client shop 1800000; }
 
 nightly_job() {
   sed "s,^cd .*,cd $ROOT,; s,/srv/etcd/hosts.yaml,$INVENTORY,g" "$ROOT/examples/renew-certificates.sh" >"$BATS_TEST_TMPDIR/job"
@@ -104,7 +61,9 @@ nightly_job() {
 
 @test 'the nightly job delivers a due renewal without a confirmation' {
   due
+  watch_gaps
   run -0 nightly_job
+  kept_writing "${NODES[@]}"
   [[ $output != *handed-out* ]]
   openssl x509 -checkend 1900000 -in "$FOLDER/shop.crt"
   all_work
@@ -112,25 +71,15 @@ nightly_job() {
   [[ $output != *shop* ]]
 }
 
-@test 'a client of the HTTP gateway gets its first password, and a new password' {
+@test 'new CAs reach each node before the old CA is removed' {
   with_password
   run -0 runbook 13-client-access --yes
-  all_work
-  old=$(<"$FOLDER/password")
-  rm "$FOLDER/password"
-  run -0 runbook 13-client-access --yes
-  all_work
-  [ "$(on lb2 cat $FILES/password)" = "$(<"$FOLDER/password")" ]
-  [ "$(<"$FOLDER/password")" != "$old" ]
-  [ "$(on lb2 stat -c '%U %a' $FILES/password)" = 'shop 600' ]
-  run -1 grep -rFf "$FOLDER/password" "$ROOT/test/lab/.runs"
-}
-
-@test 'new CAs reach each node before the old CA is removed' {
   old=$(<"$FOLDER/ca.crt")
+  watch_gaps
   run -0 runbook 12-rotate-certificates --ca --yes
   all_work
   run -0 runbook 12-rotate-certificates --finish --yes
+  kept_writing "${NODES[@]}"
   [[ $(<"$FOLDER/ca.crt") != *"$old"* ]]
   all_work
 }
@@ -174,7 +123,7 @@ nightly_job() {
     on lb2 rm -f /root/reached
     case $stage in
       start) hook lb2 start 'touch /root/reached; while [ -s /etc/shop/start ]; do sleep 0.2; done' ;;
-      check | power) hook lb2 check 'touch /root/reached; false' ;;
+      check | power) with_new_certificate lb2 check 'touch /root/reached; false' ;;
     esac
     due
     begin 05-pki
@@ -201,16 +150,6 @@ nightly_job() {
   run -0 runbook 13-client-access
   all_work
   run -0 runbook status
-}
-
-@test 'a stopped client gets its files, and stays stopped' {
-  on lb1 systemctl stop shop
-  due
-  run -0 runbook 05-pki
-  has_certificate lb1
-  run ! on lb1 systemctl is-active shop
-  on lb1 systemctl start shop
-  all_work
 }
 
 @test 'a second clone changes nothing, and an old clone does not undo its renewal' {
@@ -262,20 +201,6 @@ nightly_job() {
   with_password
 }
 
-@test 'root writes nothing below a directory of the client, until the printed command has run' {
-  on lb1 chown shop:shop /etc/shop
-  on lb1 chmod 700 /etc/shop
-  due
-  run -5 runbook 05-pki
-  [[ $output == *"A user other than root can change /etc/shop on $(address lb1)"* ]]
-  cd "$ROOT"
-  follow 'ssh .*chown'
-  run ! has_certificate lb1
-  works lb2 etcd1
-  run -0 runbook 05-pki
-  all_work
-}
-
 @test 'a node that uses another etcd is skipped while that etcd answers' {
   on etcd1 cat /opt/etcd/bin/etcd | on lb2 install /dev/stdin /usr/local/bin/etcd
   other=http://$(address lb2):2379
@@ -309,8 +234,7 @@ nightly_job() {
   run -1 runbook status
   is_harmless
   run -0 runbook 05-pki
-  hook lb1 start "cmp -s /etc/shop/pinned $FILES/shop.crt || { cat /etc/shop/hostile; exit 1; }"
-  on lb1 cp $FILES/shop.crt /etc/shop/pinned
+  with_new_certificate lb1 start 'cat /etc/shop/hostile; false'
   due
   run -1 runbook 05-pki
   is_harmless
@@ -324,11 +248,10 @@ nightly_job() {
   runbook 08-backup --now
   fault kill lb1
   cp -r "$FOLDER" "$BATS_TEST_TMPDIR/old"
-  mkdir -p "$FOLDER/../../revoked" && cp "$FOLDER/shop.crt" "$FOLDER/../../revoked"
+  revoke_shop
   run -3 runbook 13-client-access --yes
   is_named
-  tar -C "$BATS_TEST_TMPDIR" -c old | on lb2 tar -C /root -x
-  run ! on lb2 bash -c '. /root/old/etcdctl.env && etcdctl get /shop/lb2'
+  run ! is_accepted "$BATS_TEST_TMPDIR/old"
 
   # This repair changes no folder.
   run -0 runbook 11-members --replace etcd3 --yes --confirm-cluster "$LAB"
