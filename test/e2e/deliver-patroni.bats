@@ -48,7 +48,7 @@ patroni_pids() { on_nodes systemctl show -p MainPID --value patroni@17-main; }
   survives_switchover
 }
 
-@test 'the migration to TLS and a firewall reaches each node, and keeps the comments' {
+@test 'H11: the migration to TLS and a firewall reaches each node, and keeps the comments' {
   echo '    firewall: { tool: nftables, clients: [] }' >>"$INVENTORY"
   undisturbed runbook all --yes --confirm-cluster "$LAB"
   has_folder

@@ -18,8 +18,8 @@ setup_file() {
   runbook 13-client-access --yes
   install_packages
   give_folder "$FOLDER"
-  configure_patroni
   create_vip_settings
+  configure_patroni
   connect_vip_manager
   start_nodes
 }

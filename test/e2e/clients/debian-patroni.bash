@@ -40,12 +40,16 @@ configure_patroni() {
   done
 }
 
-# As pg_createconfig_patroni --vip does, which needs a default route.
+# create_vip_settings [ETCD3]: also replaces Patroni's settings. ETCD3 is their section, without slashes.
+# Debian's tool needs a default route. It takes each line with “etcd” for the type, so it fails with the section of a folder.
 create_vip_settings() {
   local node
   for node in "${NODES[@]}"; do
-    on "$node" sh -ec "sed 's,@VIP_IP@,$(virtual_ip),; s,@VIP_MASK@,24,; s,@VIP_IFACE@,eth0,; s,@VIP_HOST@,$node,; s,@VIP_TYPE@,etcd,
-      s,@VIP_KEY@,/postgresql-common/17-main/leader,; s,@VIP_ENDPOINT@,http://127.0.0.1:2379,' /etc/patroni/vip.in >$SETTINGS.vip"
+    on "$node" sh -ec "cat >/etc/patroni/dcs.yml
+      ip route add default dev eth0 metric 999
+      pg_createconfig_patroni --force --port=5432 --hostip=$(address "$node") --network=$(address "$node")/24 --vip=$(virtual_ip) 17 main
+      ip route del default dev eth0 metric 999
+      grep -qx 'VIP_TYPE=.etcd3.' $SETTINGS.vip" <<<"${1-$'etcd3:\n  host: 127.0.0.1:2379'}"
   done
 }
 

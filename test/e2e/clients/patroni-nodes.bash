@@ -6,17 +6,14 @@ primary() { for node in "${NODES[@]}"; do is_primary "$node" && echo "$node" && 
 all_stream() { sleep 1 && [ "$(patronictl list | grep -c streaming)" = $((${#NODES[@]} - 1)) ]; }
 sql() { on "$(primary)" runuser -u postgres -- psql -qAtc "$1"; }
 
+# A faster loop, and logins from the lab's network.
+tune_patroni() { on_nodes sed -i 's/^\( *\)#* *loop_wait: .*/\1loop_wait: 3/; /^# *- host *all /s/^#//' "$SETTINGS.yml"; }
+
 # start_patroni ETCD3: ETCD3 is the section of its settings, without slashes
 start_patroni() {
-  local node
   install_packages
-  for node in "${NODES[@]}"; do
-    on "$node" sh -ec "cat >/etc/patroni/dcs.yml
-      pg_createconfig_patroni --force --port=5432 --hostip=$(address "$node") --network=$(address "$node")/24 17 main
-      sed -i 's/^\( *\)#* *loop_wait: .*/\1loop_wait: 3/; /^# *- host *all /s/^#//' $SETTINGS.yml" <<<"$1"
-  done
-  create_vip_settings
-  on_nodes sed -i "s,http://127.0.0.1:2379,${VIP_ENDPOINT:-http://$(address etcd1):2379}," "$SETTINGS.vip"
+  create_vip_settings "$1"
+  tune_patroni
   on "${NODES[0]}" systemctl start patroni@17-main
   eventually 180 primary
   on_nodes systemctl start patroni@17-main vip-manager@17-main
@@ -26,11 +23,12 @@ start_patroni() {
 }
 
 start_writer() {
-  sql "create role writer superuser login password 'writer'; create table writes (id uuid default gen_random_uuid())"
+  sql "create role writer superuser login password 'writer';
+    create table writes (id uuid default gen_random_uuid(), at timestamptz default clock_timestamp())"
   on "${NODES[-1]}" systemd-run --quiet --unit writer -E PGPASSWORD=writer sh -c "while :; do
     printf '%s\n' 'insert into writes default values returning id \watch 0.2' |
       psql -qAt 'host=$(virtual_ip) user=writer dbname=postgres connect_timeout=2 tcp_user_timeout=2000' >>/root/rows
-    sleep 0.5
+    sleep 0.2
   done"
 }
 
@@ -49,11 +47,22 @@ keeps_rows() {
 is_paused() { patronictl list | grep 'Maintenance mode: on'; }
 primary_state() { echo "$(primary) $(sql 'select pg_postmaster_start_time()')"; }
 
-# undisturbed COMMAND…: the command leaves PostgreSQL running as the primary, and leaves no pause
+# longest_gap SINCE: prints the longest time without a write, in milliseconds. All hosts of a lab share one clock
+longest_gap() {
+  sql "with times as (select extract(epoch from at) as at from writes union select $1 union select $EPOCHREALTIME)
+    select round(max(gap) * 1000) from (select at - lag(at) over (order by at) as gap from times where at >= $1) gaps"
+}
+
+# undisturbed COMMAND…: PostgreSQL keeps running as the primary, no write waits for more than 3 s, and no pause is left
 undisturbed() {
-  local before
+  local before since gap
   before=$(primary_state)
+  eventually 60 has_more_rows "$(acknowledged_rows | wc -l)"
+  since=$EPOCHREALTIME
   "$@"
+  gap=$(longest_gap "$since")
+  echo "# $BATS_TEST_DESCRIPTION: longest gap $gap ms, load $(cut -d ' ' -f 1 /proc/loadavg)" >&3
+  [ "$gap" -le 3000 ]
   [ "$(primary_state)" = "$before" ]
   run ! is_paused
 }
