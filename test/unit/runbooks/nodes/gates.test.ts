@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { rejectNewFiles } from '../../simulation/nodes.ts'
+import { PATRONI_FILE } from '../../simulation/patroni.ts'
 import { ACCESS, ADDRESSES, assertUnharmed, IN_PAUSE, newSite, type Site, SWAP, siteAt } from './fixture.ts'
 
 // The steps that cut off a client with old files. The nodes replace the operator's --clients-updated.
@@ -98,6 +99,21 @@ describe('13-client-access', () => {
       ...['txn', ...restarts, ...reloads],
       ...['auth enable', ...restarts, 'txn'],
     ])
+    assertUnharmed(s)
+  })
+
+  test('does not wait for patronictl, which hangs with the password of a killed switch', async () => {
+    let s = await siteAt('withoutAuth')
+    await s.run(ACCESS)
+    const beforeSwitch = s.w.log.findIndex(line => line.includes('auth enable')) - 1
+    s = await siteAt('withoutAuth')
+    await s.kill(beforeSwitch, ACCESS)
+    assert.match(s.textOn('pg2', PATRONI_FILE)!, /password/)
+    await s.run(ACCESS)
+    assert.equal(
+      s.actions(/patronictl|auth enable/).find(one => /patronictl|auth/.test(one)),
+      'auth enable',
+    )
     assertUnharmed(s)
   })
 

@@ -64,7 +64,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
 
   const current = asValues(etcd3) ?? {}
   const [{ isOn }, login] = await Promise.all([readAuth(cluster), usableLogin(cluster, folder, current)])
-  // An old Patroni does not start with a password while authentication is off. Just before the switch, it only reloads.
+  // Patroni 4.0.7 does not start with a password while authentication is off. Just before the switch, it only reloads.
   const reloads = !isOn && cluster.isAuthPlanned === true
   const ofFolder = asValues(parseYaml(folderText(cluster, folder, 'patroni.yml'))?.etcd3) as Edits
   const { username: _user, password: _password, ...wanted } = ofFolder
@@ -98,6 +98,8 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     !edited.keys.length &&
     !(process?.pid && (await node.output(sh`newer_than_process ${process.pid} ${settings.path}`)))
   const patronictl = `${dirname(script)}/patronictl`
+  // With such a password, patronictl hangs although Patroni works. An unfinished switch leaves one.
+  const hasEarlyPassword = reloads || (!isOn && 'password' in current)
   return {
     user,
     files: [
@@ -125,7 +127,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     // A new connection, with the new files and settings.
     test: sh`
       can_read ${user} ${[...paths, settings.path]}
-      ${reloads ? [] : sh`runuser -u ${user} -- timeout 60 ${(await node.file(patronictl)) ? patronictl : 'patronictl'} -c ${config} list >/dev/null`}`,
+      ${hasEarlyPassword ? [] : sh`runuser -u ${user} -- timeout 60 ${(await node.file(patronictl)) ? patronictl : 'patronictl'} -c ${config} list >/dev/null`}`,
     endpoints: found.endpoints,
     isDown: !process?.pid,
     leftToDo: isOn && !login ? passwordNotSet(folder) : undefined,
