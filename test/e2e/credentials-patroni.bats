@@ -42,7 +42,10 @@ list_nodes() {
 }
 
 change() { runbook 13-client-access --yes --confirm-cluster "$LAB" --wait 5m; }
-reaches_etcd() { patronictl_on "$1" list | grep -q Leader; }
+
+# Asks the running Patroni, because patronictl has only its files.
+saw_etcd_since() { [ "$(curl -s --noproxy '*' "http://$(address "$1"):8008/patroni" | grep -oP '"dcs_last_seen": \K\d+')" -gt "$2" ]; }
+reaches_etcd() { eventually 30 saw_etcd_since "$1" "$EPOCHSECONDS"; }
 
 # The run fails, and names the full disk on $first.
 meets_full_disk() {
@@ -61,8 +64,9 @@ outlast_lease() {
 # killed_at STEP: the run is killed when this step begins its first change
 killed_at() {
   echo "killed at: $1"
-  begin 13-client-access --yes --confirm-cluster "$LAB"
-  eventually 600 happened "$CHANGING.*$1" || ended 'a kill'
+  begin 13-client-access --yes --confirm-cluster "$LAB" --wait 5m
+  eventually 600 happened "$CHANGING.*$1\|\"event\":\"end\""
+  happened "$CHANGING.*$1" || ended 'a kill'
   kill_run
   outlast_lease
 }

@@ -6,8 +6,12 @@ TLS=/etc/patroni/etcd
 
 settings_of() { if [ "$1" = etcd1 ]; then echo "$SETTINGS.yml"; else echo /etc/patroni/patroni.yml; fi; }
 units_of() { if [ "$1" = etcd1 ]; then echo {patroni,vip-manager}@17-main; else echo patroni vip-manager; fi; }
-patronictl_on() { on "$1" timeout 30 patronictl -c "$(settings_of "$1")" "${@:2}"; }
-patronictl() { patronictl_on "$(primary)" "$@"; }
+
+# On the primary, because a replica can be locked out.
+patronictl() {
+  local node
+  node=$(primary) && on "$node" timeout 60 patronictl -c "$(settings_of "$node")" "$@"
+}
 
 # main_pids [patroni]: of both programs, or only of Patroni
 main_pids() {
