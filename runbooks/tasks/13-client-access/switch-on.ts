@@ -42,7 +42,10 @@ export async function askAndSwitchOn(run: Run<'clients-updated' | 'revoke-unlist
   const { cluster, options, report } = run
   const isUpdated = options.own.has('clients-updated')
   const { found, unread } = await detectClients(member)
-  await report(isUpdated && unread)
+  await report(
+    isUpdated && unread,
+    found.map(({ warnings }) => warnings),
+  )
   await run.checkRealRun(
     'Check that clients are ready for authentication',
     wouldBeLockedOut(member, isUpdated),
@@ -54,15 +57,18 @@ export async function askAndSwitchOn(run: Run<'clients-updated' | 'revoke-unlist
     wouldBeLockedOut(member, isUpdated),
   ]
   cluster.isAuthPlanned = true
-  const failure = await changeCredentials(run, {
-    issue: () => ask(run, member, found),
-    end: { waitsFor: 'all', state: STILL_OFF, work: () => switchOn(run, member, notReady) },
-  }).then(() => undefined, unlessInterrupted)
-  cluster.isAuthPlanned = false
-  if (!failure) return
-  if (!options.dryRun && (await clusterHasAuth(cluster)) === false)
-    await changeCredentials(run, { issue: async () => {} })
-  throw failure
+  try {
+    await changeCredentials(run, {
+      issue: () => ask(run, member, found),
+      end: { waitsFor: 'all', state: STILL_OFF, work: () => switchOn(run, member, notReady) },
+    })
+  } catch (error) {
+    cluster.isAuthPlanned = false
+    unlessInterrupted(error)
+    if (!options.dryRun && (await clusterHasAuth(cluster)) === false)
+      await changeCredentials(run, { issue: async () => {} })
+    throw error
+  }
 }
 
 async function ask({ cluster, agree, report }: Run, member: Host, found: Found[]) {
@@ -73,7 +79,6 @@ async function ask({ cluster, agree, report }: Run, member: Host, found: Found[]
   await report(
     connected.length > 0 && notice(`Connected now: clients on ${listed(connected)}`),
     later.length > 0 && notice(`After the switch, restart ${describeClients(later)} with a password`),
-    found.map(({ warnings }) => warnings),
   )
   const all = clientNames(cluster)
   const owners = all.length > MOST_USERS ? [`the ${all.length} clients of the inventory`] : all

@@ -15,7 +15,7 @@ const functions = functionsOf(
 /** Commands that only read. Add one only if it cannot change anything with these words. */
 const READERS = [
   /:|\[|break|cd|command -v|continue|echo|exit|false|printf|read|return|set|shift|test|true|unset|wait/,
-  /base64|cat|cut|df|du|fold|grep|head|ls|md5sum|od|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
+  /base64|cat|cut|df|dirname|du|fold|grep|head|ls|md5sum|od|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
   /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -(u|gn)|ss -H[elntp]+|sshd -[tT]|systemd-detect-virt/,
   /awk(?!.*(system\(|print[^}\n]*[>|]))/,
   /find(?!.* -(delete|exec|fprint|ok))/,
@@ -26,7 +26,7 @@ const READERS = [
   /ip -o (addr show|neigh show|route get)|firewall-cmd --state|iptables -S|nft list|ufw show/,
   /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
   /restic version$|date \+\S+$/,
-  /setpriv( --\S+)+ (true|test)/,
+  /setpriv( --\S+)+ (true|test)|runuser -u \S+ -- test/,
   /dd(?!.* of=)/,
   /openssl dgst -sha256 -r \S+$/,
   /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url$|-gsk .* -o \/dev\/null .* \$1$)|unshare --\w+ true$/,

@@ -59,7 +59,10 @@ test('the refusal of --finish names the restart of a Patroni with new paths', as
   const { w } = await withFolders()
   await w.run(rotate, ['--ca', 'client'])
   const { details } = await w.run(rotate, ['--finish']).catch(error => error)
-  assert.match(adviceText(details.next), /new paths, follow “Restart Patroni”.*--finish --clients-updated/s)
+  assert.match(
+    adviceText(details.next),
+    /Pause Patroni before its restart.*follow “Restart Patroni”.*--finish --clients-updated/s,
+  )
 })
 
 test('expiring certificates are renewed, also by an included runbook, but not in a dry run', async t => {

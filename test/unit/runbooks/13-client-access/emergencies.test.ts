@@ -39,7 +39,7 @@ for (const [refusal, cause] of CAUSES)
       cause(found)
       for (const machine of [...w.machines.values()].slice(0, stopped)) machine.runs = false
 
-      const words = /password/.test(refusal.source) ? ['--clients-updated'] : []
+      const words = /paused/.test(refusal.source) ? ['--clients-updated'] : []
       await assert.rejects(w.run(access, words), {
         message: stopped === 3 ? /^No member|keys of Kubernetes/ : refusal,
       })

@@ -25,6 +25,8 @@ const findClients = async (member: Host) => {
   return { clients, unread }
 }
 
+const LEAVE_OFF = 'Or set authentication: false now. This runbook never switches authentication off again.'
+
 const describe = (clients: Client[]) => listedFew(clients.map(({ name }) => name))
 
 export async function findForAuth(member: Host): Promise<Found> {
@@ -51,11 +53,11 @@ export async function findForAuth(member: Host): Promise<Found> {
         ),
       ),
     warnings: [
-      outdated,
+      outdated && warning(outdated.message, { next: [outdated.details.next, LEAVE_OFF] }),
       byHand.length > 0 &&
         warning('After the switch, Patroni can answer /primary with 503 until it has its password', {
           because: 'a proxy that checks /primary then sends no application to PostgreSQL',
-          next: 'to avoid that, answer no, and see “Keep /primary answering” in docs/patroni.md',
+          next: 'to avoid that, first see “Keep /primary answering” in docs/patroni.md',
         }),
     ],
     remainingSteps: () => [outdated, byHand.map(remainingSteps)],

@@ -228,6 +228,7 @@ describe('An edit of an environment file changes only the lines of its variables
 const nodeWith = async (text: string, file: object) =>
   (
     await answering({
+      'etcd1 output readlink -m -- /a.yml': '/a.yml',
       'etcd1 text /a.yml': text,
       'etcd1 file /a.yml': { ...FILE, sha256: sha256(text), ...file },
     })
