@@ -99,7 +99,7 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
   [ $SECONDS -lt 200 ]
   kept_writing "${NODES[@]}"
   grep -E "$(address lb1) did not accept.*no licence" <<<"$output"
-  grep -E "$(address lb2) did not accept.*the check of shop" <<<"$output"
+  grep -E "$(address lb2) did not accept.*timeout.*the check of shop" <<<"$output"
   all_work
 }
 

@@ -177,7 +177,7 @@ export const ofAllNodes = (all: Problem[], state?: string): Problem | undefined 
   const [first, second] = problems
   if (!first) return
   const withCause = ({ message, details: { because, output } }: Problem) =>
-    [message, because ?? linesOf(output).at(-1)].filter(Boolean).join(': ')
+    [message, because ?? linesOf(output).slice(-2).join('; ')].filter(Boolean).join(': ')
   return new Problem(first.exit, second ? problems.map(withCause).join('\n') : first.message, {
     ...(!second && first.details),
     state,
