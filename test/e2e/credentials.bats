@@ -100,6 +100,7 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
   kept_writing "${NODES[@]}"
   grep -E "$(address lb1) did not accept.*no licence" <<<"$output"
   grep -E "$(address lb2) did not accept.*timeout.*the check of shop" <<<"$output"
+  [[ $output == *"$(address lb1) keeps the change, because its client did not work before"* ]]
   all_work
 }
 

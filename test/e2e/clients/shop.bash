@@ -10,6 +10,8 @@ start_shop() {
   export FOLDER=$ROOT/test/lab/pki/$LAB/access/shop
   cp "$INVENTORY" "$LAB_KEYS/machines"
   sed -i '/^      etcd4:/d; /^    loadBalancers:/d; /^      lb[12]:/d; s/user: admin/user: root/' "$INVENTORY"
+  # Unlike a real client, etcdctl logs in for each write. The usual cost of that would fill a core.
+  sed -i '/^    etcd:$/a\      config: { bcrypt-cost: 4 }' "$INVENTORY"
   without_authentication runbook all --yes --confirm-cluster "$LAB"
   for node in "${NODES[@]}"; do
     on "$node" sh -ec 'mkdir -p /etc/shop /etc/systemd/system/shop.service.d; cd /etc/shop; touch start check

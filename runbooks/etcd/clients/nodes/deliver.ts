@@ -111,8 +111,11 @@ async function deliverTo(run: Run, state: NodeState, mayRollBack: boolean, resta
     )
     return now.changes.map(change => async () => change)
   }
-  await run.rolling(`${verb} ${node.name}`, [node], resources, service, {
-    mustRestart: restartsAll ? [node] : [],
+  const mustRestart = restartsAll ? [node] : []
+  await run.rolling(`${verb} ${node.name}`, [node], resources, service, { mustRestart }).catch(error => {
+    if (error.kind === KEPT_CHANGE && !worked)
+      error.details.state += ', because its client did not work before'
+    throw error
   })
   for (const { name } of processes.filter(one => one.hasFailed && !restarts.includes(one)))
     await run.report(
