@@ -1,10 +1,18 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import { sync } from '../../../lib/resources/local-files.ts'
+import { sync, textOf } from '../../../lib/resources/local-files.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
-import { HANDED_OUT, localRecord, type Recorded, retire, revokedDirectory } from '../pki/local-record.ts'
+import { inspectCertificate } from '../pki/certificate.ts'
+import {
+  HANDED_OUT,
+  localRecord,
+  type Recorded,
+  retire,
+  revokedDirectory,
+  revokedLocally,
+} from '../pki/local-record.ts'
 
 // The clients that the inventory lists under `access`.
 
@@ -102,6 +110,17 @@ export const versionsInUse = (folder: ClientFolder): string[] => {
   const last = all.findLastIndex(path => existsSync(join(path, HANDED_OUT)))
   return all.slice(Math.max(0, last))
 }
+
+/** Whether the operator has revoked the certificate that the folder has now. */
+export const hasRevokedCertificate = (
+  cluster: ClusterSpec,
+  { certificate }: ClientFolder,
+  revoked = revokedLocally(cluster),
+): boolean => revoked.includes(inspectCertificate(textOf(certificate) ?? '')?.serial ?? '')
+
+/** While this marker file exists, no node that fails keeps the client's old password valid. */
+export const passwordMarker = ({ path, user }: ClientFolder): string =>
+  join(path, `../.${user}.password-must-end`)
 
 /** The certificates that clients have had, including revoked certificates. */
 export const recordedClients = (cluster: ClusterSpec) =>

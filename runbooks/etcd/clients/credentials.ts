@@ -10,7 +10,7 @@ import { deliver, isBroken, ofAllNodes, stoppedDelivery } from './nodes/deliver.
 import { foldersWithNodes, readNodes } from './nodes/delivery.ts'
 import type { NodeState } from './nodes/layout.ts'
 import { notCurrent } from './nodes/ready.ts'
-import { recordNodes } from './nodes/record.ts'
+import { recordNodes, retiredNode } from './nodes/record.ts'
 import { programOf } from './programs/index.ts'
 import { existingFolders, notServing, otherCas, reportHandOuts, updateFolders } from './update-folders.ts'
 
@@ -160,10 +160,11 @@ async function deliverFolders(run: Run, all: ClientFolder[], options: Parameters
         state: undefined,
       }),
     )
-  const ready = (await readNodes(cluster, folders)).filter(({ delivery }) => delivery)
+  // Also a node that cannot be read may have the credentials.
+  const listed = (await readNodes(cluster, folders)).filter(({ node, folder }) => !retiredNode(node, folder))
   await recordNodes(
     run,
-    ready.map(({ folder, node }) => ({ user: folder.user, address: node.address })),
+    listed.map(({ folder, node }) => ({ user: folder.user, address: node.address })),
   )
   await deliver(run, folders, options)
 }

@@ -1,8 +1,17 @@
+import { existsSync, rmSync } from 'node:fs'
 import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { type ClientFolder, clientFolders, hasNodes, roleOf, secondUser } from '../../etcd/clients/access.ts'
+import {
+  type ClientFolder,
+  clientFolders,
+  hasNodes,
+  passwordMarker,
+  roleOf,
+  secondUser,
+  usesGateway,
+} from '../../etcd/clients/access.ts'
 import { changeCredentials } from '../../etcd/clients/credentials.ts'
 import { readNodes } from '../../etcd/clients/nodes/delivery.ts'
 import { notCurrent } from '../../etcd/clients/nodes/ready.ts'
@@ -13,8 +22,21 @@ import { allUsers, type UserResource } from './user-resources.ts'
 
 // An etcd user has one password. So the nodes log in as a second user with the new password, until their own user has it too.
 
-/** `mustEnd`: no node that fails keeps the old passwords valid. */
-export async function changePasswords(run: Run, member: Host, folders: ClientFolder[], mustEnd: boolean) {
+/** Whether a node has left this client. Its password must then end, and the operator has agreed to that. */
+export const passwordMustEnd = (folder: ClientFolder): boolean => existsSync(passwordMarker(folder))
+
+export async function changePasswords(run: Run, member: Host, folders: ClientFolder[]) {
+  const { urgent = [], usual = [] } = Object.groupBy(folders, one =>
+    passwordMustEnd(one) ? 'urgent' : 'usual',
+  )
+  await throughSecondUsers(run, member, urgent, true)
+  if (!run.options.dryRun)
+    for (const one of clientFolders(run.cluster)) rmSync(passwordMarker(one), { force: true })
+  await throughSecondUsers(run, member, usual, false)
+  await deleteSecondUsers(run, member)
+}
+
+async function throughSecondUsers(run: Run, member: Host, folders: ClientFolder[], mustEnd: boolean) {
   if (!folders.length) return
   await changeCredentials(run, {
     folders,
@@ -56,7 +78,7 @@ const withSecondUser =
     return { resource: `user ${name}`, how: `create, with the rights of ${folder.user}`, script }
   }
 
-/** A second user stays while a node may still log in with it. `all`: also then. */
+/** A second user stays while a running node may still log in with it. `all`: also then. */
 export async function deleteSecondUsers({ cluster, ensure }: Run, member: Host, all = false) {
   const { users } = await readUsersAndRoles(member)
   const folders = clientFolders(cluster).filter(
@@ -64,8 +86,10 @@ export async function deleteSecondUsers({ cluster, ensure }: Run, member: Host, 
   )
   const nodes = all ? [] : await readNodes(cluster, folders.filter(hasNodes))
   const isUsed = async (folder: ClientFolder) =>
-    nodes.some(one => one.folder === folder && notCurrent(one)) ||
-    (!all && !cluster.isPlan() && !(await acceptsPassword(member, folder)))
+    !all &&
+    usesGateway(folder.access) &&
+    (nodes.some(one => one.folder === folder && !one.node.unreachable && notCurrent(one)) ||
+      (!cluster.isPlan() && !(await acceptsPassword(member, folder))))
   const used = await Promise.all(folders.map(isUsed))
   const names = folders.flatMap(({ user }, at) => (used[at] ? [] : secondUser(user)))
   if (names.length) await ensure('Delete the second users', [member], () => names.map(withoutUser))

@@ -1,10 +1,10 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { refused, stopIf } from '../../../lib/errors/problem.ts'
-import { textOf } from '../../../lib/resources/local-files.ts'
+import { notice, refused, stopIf } from '../../../lib/errors/problem.ts'
+import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listedFew } from '../../../lib/util/text.ts'
-import { certificatesOf, clientFolders } from '../../etcd/clients/access.ts'
+import { certificatesOf, clientFolders, passwordMarker, usesGateway } from '../../etcd/clients/access.ts'
 import { providedClientPair } from '../../etcd/clients/folder.ts'
 import {
   changedNodes,
@@ -67,11 +67,20 @@ async function endAccess(run: Run, nodes: RecordedNode[]): Promise<Recorded[]> {
   const certificates = certificatesOf(cluster, users).filter(({ serial }) => !next.includes(serial))
   await changeLocally(`Revoke the credentials of ${owners}`, () => {
     retire(cluster, certificates)
-    for (const { path } of folders) rmSync(join(path, 'password'), { force: true })
+    for (const folder of folders.filter(({ access }) => usesGateway(access))) {
+      replaceFile(passwordMarker(folder), '', 0o600)
+      rmSync(join(folder.path, 'password'), { force: true })
+    }
   })
+  await run.report(
+    run.options.dryRun &&
+      notice(
+        `The run then gives the other nodes of ${listedFew(users)} new credentials, and restarts their clients`,
+      ),
+  )
   await recordNodes(
     run,
-    nodes.map(one => ({ ...one, isRetired: true })),
+    nodes.map(({ user, address }) => ({ user, address, isRetired: true })),
   )
   return certificates
 }

@@ -6,7 +6,6 @@ import {
   runbookCommand,
   unlessInterrupted,
 } from '../../../lib/errors/problem.ts'
-import { textOf } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
 import {
@@ -14,6 +13,7 @@ import {
   certificatesOf,
   clientFolders,
   hasNodes,
+  hasRevokedCertificate,
   moveToRevoked,
   recordedClients,
   removedClients,
@@ -28,7 +28,6 @@ import {
 } from '../../etcd/health/unowned-certificates.ts'
 import { ownersOf } from '../../etcd/health/unowned-credentials.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
-import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { asRetired, type Recorded, retire, revokedLocally } from '../../etcd/pki/local-record.ts'
 import { revokedOnAnyMember } from '../../etcd/pki/revocation.ts'
 import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
@@ -37,9 +36,9 @@ import { retireRemovedNodes } from './removed-nodes.ts'
 
 /**
  * Asks, and then marks certificates as revoked in the PKI directory. So a killed run resumes without a question.
- * `planned` has the entries that a dry run has not written there. `withoutNode` has the clients that have lost a node.
+ * Returns the entries that a dry run has not written there.
  */
-export async function retireCertificates(run: Run<'revoke-unlisted'>) {
+export async function retireCertificates(run: Run<'revoke-unlisted'>): Promise<Recorded[]> {
   const { cluster, options, agree, changeLocally } = run
   const unowned = await unownedCertificates(await inspect(cluster))
   const removed = await retireRemovedClients(run, unowned)
@@ -70,18 +69,18 @@ export async function retireCertificates(run: Run<'revoke-unlisted'>) {
     await changeLocally(`Revoke the certificates of the old ${ownersOf(short)}`, () => retire(cluster, short))
   }
   const all = [...certificatesOf(cluster, removed), ...ofNodes, ...earlier, ...short]
-  return { planned: options.dryRun ? all.map(asRetired) : [], withoutNode: ofNodes.map(({ name }) => name) }
+  return options.dryRun ? all.map(asRetired) : []
 }
 
 /**
  * Gives the members the revocations of the PKI directory. A client with nodes gets its new certificate first, except with --now.
- * `issue` writes the folders of such clients. Returns their names.
+ * `issue` writes the folders of such clients.
  */
 export async function revokeCertificates(
   run: Run<'now'>,
   planned: Recorded[],
   issue: (folders: ClientFolder[]) => Promise<void>,
-): Promise<string[]> {
+): Promise<void> {
   const { cluster, options } = run
   const serials = [...revokedLocally(cluster), ...planned.map(({ serial }) => serial)]
   const due = new Set(serials).difference(new Set(await revokedOnAnyMember(cluster)))
@@ -92,8 +91,7 @@ export async function revokeCertificates(
   const users = folders.map(({ user }) => user)
   const revokeAll = () => revoke(run, 'Update the certificate revocation list', serials)
   if (!folders.length || options.own.has('now') || !serving(await inspect(cluster)).length) {
-    await endCredentials(run, folders, true, revokeAll)
-    return users
+    return endCredentials(run, folders, true, revokeAll)
   }
 
   // No delivery delays the other revocations.
@@ -109,7 +107,6 @@ export async function revokeCertificates(
     issue: () => issue(folders).catch(error => Promise.reject(notFinished(unlessInterrupted(error), users))),
     end: { waitsFor: 'none', work: revokeAll },
   })
-  return users
 }
 
 const notFinished = ({ exit, message, details }: Problem, users: string[]) =>
@@ -137,10 +134,8 @@ async function retireRemovedClients(run: Run, unowned: UnownedCertificate[]): Pr
 }
 
 function withRevokedFolder(cluster: ClusterSpec): string[] {
-  const revoked = new Set(revokedLocally(cluster))
-  return clientFolders(cluster).flatMap(({ user, certificate }) =>
-    revoked.has(inspectCertificate(textOf(certificate) ?? '')?.serial ?? '') ? user : [],
-  )
+  const revoked = revokedLocally(cluster)
+  return clientFolders(cluster).flatMap(one => (hasRevokedCertificate(cluster, one, revoked) ? one.user : []))
 }
 
 function stillInUse({ name, usedAs }: UnownedCertificate) {

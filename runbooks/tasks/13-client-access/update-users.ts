@@ -13,7 +13,7 @@ import { fitsCommandLine, isAuthEnabled } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { endWatches, markOpenWatches } from '../../etcd/service/revoke.ts'
 import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
-import { deleteSecondUsers } from './change-passwords.ts'
+import { deleteSecondUsers, passwordMustEnd } from './change-passwords.ts'
 import { harmOfLockout, needsPassword } from './lockout.ts'
 import { confirmLosses, lossesOf } from './losses.ts'
 import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
@@ -21,8 +21,7 @@ import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
 // The steps that change users and roles. Their commands are in user-resources.ts.
 
 /** A dry run has not revoked the removed clients, but shows the deletion of their users. */
-const planned = ({ cluster, options }: Run, agreed: string[]) =>
-  options.dryRun ? agreed.filter(name => !cluster.access?.[name]) : []
+const planned = ({ options }: Run, removed: string[]) => (options.dryRun ? removed : [])
 
 /** These users go before the revocation list changes. So the clients reconnect only once. */
 export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[]) {
@@ -49,7 +48,7 @@ export async function createUsers({ check, ensure }: Run, member: Host, folders:
 type Update = {
   /** The passwords in the folders are newer than those in etcd: an old pki/ was refused. */
   isRestored: boolean
-  /** The clients that the inventory lacks, or that have lost a node. The operator has agreed to their losses. */
+  /** The clients that the inventory lacks. The operator has agreed to their losses. */
   agreed: string[]
 }
 
@@ -69,8 +68,7 @@ export async function updateUsers(
     await check('Check that sudo logs no password', passwordWouldBeLogged(member))
   const rejected = isRestored ? undefined : await withRejectedPassword(member)
   const replaced = withPassword.filter(({ user }) => rejected?.has(user))
-  const isAsked = (folder: ClientFolder) =>
-    hasNodes(folder) && (!run.isIncluded || agreed.includes(folder.user))
+  const isAsked = (folder: ClientFolder) => hasNodes(folder) && (!run.isIncluded || passwordMustEnd(folder))
   if (!isRestored && !options.own.has('clients-updated'))
     await check(
       'Check that no password is replaced',
@@ -95,7 +93,11 @@ export async function updateUsers(
     user,
     what: 'its current password, once its nodes have the new one',
   }))
-  await confirmLosses(run, [...losses, ...lostLater], agreed)
+  await confirmLosses(
+    run,
+    [...losses, ...lostLater],
+    [...agreed, ...replaced.filter(passwordMustEnd).map(({ user }) => user)],
+  )
   if (losses.length) await markOpenWatches(run, member)
   await endCredentials(run, isUrgent ? replaced : [], true, () =>
     ensure('Update users and roles', [member], users),

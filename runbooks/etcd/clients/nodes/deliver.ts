@@ -68,7 +68,7 @@ async function deliverTo(run: Run, state: NodeState, mayRollBack: boolean, resta
   const verb = `Deliver the files of ${folder.user} to`
   const units = restarts.map(({ name }) => name).filter(name => name.includes('.'))
   const others = async () => (await readNodes(cluster, [folder])).filter(one => one.node.name !== node.name)
-  const checks = await beforeRestarts?.(run, restarts, others)
+  const checks = await beforeRestarts?.(run, restarts, others, !mayRollBack)
 
   let worked = true
   const service: Service = {
@@ -155,11 +155,12 @@ async function deliverFolder(run: Run, folder: ClientFolder, options: Options, r
       const problem = problemOf(error, node, folder)
       if (problem.details.state === NO_CHANGE) problem.details.state = `${node.name} is unchanged`
       result.failures.push(problem)
-      if (problem.kind === KEPT_CHANGE) result.broken.push(node.name)
+      const after = node.unreachable ? undefined : await readNode(node, folder)
+      // A resumed node was not tested before. Its rollback shows whether its old files work.
+      const isBroken = problem.kind === KEPT_CHANGE || (state.isResumed && after?.isResumed)
+      if (isBroken) result.broken.push(node.name)
       // A disk that has filled since the check is not a fault of the new files.
-      const isOwnFault =
-        problem.kind === KEPT_CHANGE ||
-        (!node.unreachable && (await readNode(node, folder)).problem?.kind === 'disk')
+      const isOwnFault = isBroken || after?.problem?.kind === 'disk'
       if (!mayRollBack || isOwnFault) continue
       const later = names(order.slice(at + 1).map(one => one.node))
       problem.details.state = [problem.details.state, later && `${later} unchanged`]

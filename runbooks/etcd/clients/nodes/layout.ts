@@ -61,11 +61,12 @@ export type Layout = {
   identity?: { prefix: string; name: string }
   /** Whether it must get its files after all other nodes, as a primary must. */
   isLast?: () => Promise<boolean>
-  /** Prepares these restarts, and returns their checks. `others` reads the other nodes of the client. */
+  /** Prepares these restarts, and returns their checks. `others` reads the other nodes of the client. `isUrgent`: they must not stop it. */
   beforeRestarts?: (
     run: Run,
     restarts: Process[],
     others: () => Promise<NodeState[]>,
+    isUrgent: boolean,
   ) => Promise<Partial<Service>>
 }
 

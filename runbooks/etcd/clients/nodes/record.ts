@@ -14,7 +14,13 @@ import { type ClientFolder, revokedClients } from '../access.ts'
 //
 //   billing 10.0.0.41 [retired]
 
-export type RecordedNode = { user: string; address: string; isRetired?: boolean }
+export type RecordedNode = {
+  user: string
+  address: string
+  isRetired?: boolean
+  /** Most members list it. If it is retired here, a colleague has given its access back. */
+  isOnMembers?: boolean
+}
 
 /** A cluster can have 1000 clients, and 200 nodes. */
 const MAX_LINES = 20_000
@@ -43,8 +49,17 @@ const readLocal = (cluster: ClusterSpec) => parse(textOf(localFile(cluster)))
 async function readRecord(cluster: Cluster): Promise<RecordedNode[]> {
   const copies = await onAll(reachable(cluster.members), member => member.text(nodeRecord))
   const onMembers = copies.flatMap(text => parse(text).filter(({ isRetired }) => !isRetired))
-  return merge([...onMembers, ...readLocal(cluster)])
+  const counts = Map.groupBy(
+    copies.flatMap(text => [...new Set(parse(text).map(keyOf))]),
+    key => key,
+  )
+  return merge([...onMembers, ...readLocal(cluster)]).map(one => ({
+    ...one,
+    isOnMembers: (counts.get(keyOf(one))?.length ?? 0) > copies.length / 2,
+  }))
 }
+
+const hasAccess = ({ isRetired, isOnMembers }: RecordedNode) => !isRetired || isOnMembers
 
 const isListed = (cluster: ClusterSpec, { user, address }: RecordedNode) =>
   nodeSpecs(cluster, cluster.access![user]!).some(node => node.address === address)
@@ -54,7 +69,7 @@ export async function changedNodes(cluster: Cluster) {
   const all = cluster.access ? await readRecord(cluster) : []
   const ofClients = all.filter(({ user }) => Object.hasOwn(cluster.access!, user))
   return {
-    leaving: ofClients.filter(one => !one.isRetired && !isListed(cluster, one)),
+    leaving: ofClients.filter(one => hasAccess(one) && !isListed(cluster, one)),
     returning: ofClients.filter(one => one.isRetired && isListed(cluster, one)),
   }
 }
@@ -89,6 +104,6 @@ export async function recordNodes(run: Run, entries: RecordedNode[], forgotten: 
     if (!options.dryRun) replaceFile(localFile(cluster), format(all), 0o600)
     if (entries.some(({ isRetired }) => isRetired !== undefined)) cluster.facts.clear()
   }
-  const text = `${HEADER}\n${format(all.filter(({ isRetired }) => !isRetired))}`
+  const text = `${HEADER}\n${format(all.filter(hasAccess).map(({ user, address }) => ({ user, address })))}`
   await ensure("Record the clients' nodes on the members", reachable(members), () => [file(nodeRecord, text)])
 }

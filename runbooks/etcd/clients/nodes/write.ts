@@ -27,7 +27,8 @@ export async function writerOf(node: Host, wanted: NodeFile, client: string): Pr
   const writer = owner === 'root' ? client : owner
   if (writer === 'root' || writer === 'UNKNOWN' || !LOGIN.test(writer))
     throw unknownLayout(`other users than root can change a directory above ${path}, and none owns it`)
-  if (writer === client || found?.owner === writer || !isPrivate(attributes(wanted))) return writer
+  if (writer === client || (client === 'root' && found?.owner === writer) || !isPrivate(attributes(wanted)))
+    return writer
   throw refused(`${writer} could read ${path} on ${node.name}, but the client runs as ${client}`, {
     because: `${writer} owns a directory above that file, and so would write it`,
     next: `run the client as ${writer}, or move its files out of that user's directories. Then run the same command again`,

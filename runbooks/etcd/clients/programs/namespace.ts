@@ -6,7 +6,7 @@ import type { Run } from '../../../../lib/steps/run.ts'
 import { listedFew } from '../../../../lib/util/text.ts'
 import { inspect } from '../../cluster/state.ts'
 import type { Access, ClusterSpec } from '../../inventory/cluster.ts'
-import { type ClientFolder, clientFolders, folderPaths } from '../access.ts'
+import { type ClientFolder, clientFolders, folderPaths, hasRevokedCertificate } from '../access.ts'
 import { findPrefixes, memberToSearch } from '../search.ts'
 import type { FoundClient } from './program.ts'
 
@@ -81,7 +81,8 @@ export const wrongNamespace = async (
   const written = writtenNamespace(folder, program)
   const isKept = written === access[key]
   const hasKeys = prefixes.some(prefix => leadsTo(access, program, prefix))
-  if (isKept && hasKeys) return
+  // A client chooses its keys, and must not stop its own revocation with them.
+  if (isKept && (hasKeys || hasRevokedCertificate(cluster, folder))) return
 
   const state = `the folder of ${user} was not written`
   const left = prefixes.filter(prefix => !hasKeys && namespacesOf(prefix).includes(written ?? ''))

@@ -1,50 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { parseYaml } from '../../../../runbooks/etcd/clients/nodes/settings.ts'
-import { revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
-import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
-import { BILLING } from '../../../reliability/features/features.ts'
 import type { Settings } from '../../../reliability/features/world.ts'
 import { commandsOf, sampleOf } from '../../simulation/kill.ts'
 import { breakAnyway, rejectNewFiles, UNITS } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
-import { ACCESS, ADDRESSES, assertUnharmed, type NodeName, type Site, siteAt } from './fixture.ts'
+import { ACCESS, assertUnharmed, type NodeName, type Site, siteAt } from './fixture.ts'
+
+import { billingOn, CERTIFICATE, failsStatus, isRevoked, lockedOut, NAME, PG_CERTIFICATE } from './logins.ts'
 
 // New credentials arrive before the old ones end.
-
-const CERTIFICATE = '/etc/billing/etcd/billing.crt'
-const PG_CERTIFICATE = '/etc/patroni/etcd/pg.crt'
-const NAME = `${ACCESS} --confirm-cluster demo`
-const billingOn = (...nodes: NodeName[]) => ({
-  'access.billing': { write: '/billing/', nodes: nodes.map(name => ADDRESSES[name]), ...BILLING },
-})
-const ONLY_PG1 = { 'access.pg': { patroni: '/service/', nodes: [ADDRESSES.pg1] } }
-
-const isRevoked = ({ w }: Site, pem = '') =>
-  [...w.machines.values()].some(({ files }) => {
-    const crl = files.get(revokedFile)?.text
-    return crl && decodeCrl(Buffer.from(crl, 'latin1')).includes(inspectCertificate(pem)!.serial)
-  })
-
-const acceptsLogin = ({ users }: Site, settings = '') => {
-  const { username, password } = Object(parseYaml(settings)!['etcd3'])
-  return !users.etcd.on || users.passwords.get(username) === `${password}\n`
-}
-
-/** The nodes whose running client etcd refuses. */
-const lockedOut = (s: Site) => [
-  ...(['app1', 'app2'] as const).filter(name =>
-    isRevoked(s, s.on(name).programs![UNITS.billing]!.loaded![CERTIFICATE]),
-  ),
-  ...(['pg1', 'pg2'] as const).filter(
-    name =>
-      isRevoked(s, s.textOn(name, PG_CERTIFICATE)) ||
-      !acceptsLogin(s, s.on(name).programs![UNITS.patroni]!.loaded![PATRONI_FILE]),
-  ),
-]
-
-const failsStatus = (s: Site, edit?: Settings) => s.fails('status', edit)
 
 type Change = [title: string, start: () => Promise<Site>, edit?: Settings, removed?: NodeName]
 const after = (edit: (s: Site) => unknown) => async () => {
@@ -111,6 +75,16 @@ describe('A revocation', () => {
     ])
   })
 
+  test('is not stopped by keys that the client has written', async () => {
+    const s = await siteAt()
+    const old = s.textOn('pg1', PG_CERTIFICATE)
+    s.patroni.state.keys.delete('initialize')
+    s.patroni.state.otherKeys = { '/service/a/x/config': {}, '/service/a/x/initialize': '1' }
+    s.revoke('pg')
+    await s.run(ACCESS)
+    assert.ok(isRevoked(s, old))
+  })
+
   test('of a removed client does not wait for the delivery to another', async () => {
     const s = await siteAt()
     s.revoke('pg')
@@ -175,6 +149,25 @@ describe('A new password', () => {
     s.newPassword()
     assert.match((await s.fails('05-pki')).text, /does not have the password in its folder yet/)
     assert.doesNotMatch(s.textOn('pg1', PATRONI_FILE)!, /another-password/)
+    assert.deepEqual(s.actions(), [])
+  })
+
+  test('can change again while a node is down', async () => {
+    const s = await siteAt()
+    s.turnOff('pg2')
+    for (const password of ['second', 'third']) {
+      s.newPassword(password)
+      assert.equal((await s.fails(ACCESS)).exit, 3)
+      assert.deepEqual([s.users.passwords.get('pg'), lockedOut(s)], [`${password}\n`, ['pg2']])
+    }
+  })
+
+  test('leaves no second user to a client with a certificate', async () => {
+    const s = await siteAt()
+    s.users.etcd.users.set('billing+next', ['root'])
+    await failsStatus(s)
+    await s.run(ACCESS)
+    assert.ok(!s.users.etcd.users.has('billing+next'))
   })
 
   test("of a service goes through a second file, so `password` always belongs to the client's user", async () => {
@@ -195,6 +188,14 @@ describe('A new password', () => {
       ['billing /etc/billing/etcd/password', 'billing+next /etc/billing/etcd/password.next'],
     )
     assert.equal(s.textOn('app1', '/etc/billing/etcd/password'), 'for-billing\n')
+
+    // A run that cannot set a later password leaves the node with the second user.
+    const at = s.w.log.findIndex(line => line.includes('user grant-role billing billing'))
+    s.newPassword('second', 'billing')
+    await s.kill(at + 1, ACCESS, edit)
+    s.newPassword('third', 'billing')
+    await s.fails('05-pki', edit)
+    assert.match(s.textOn('app1', '/etc/billing/etcd/etcdctl.env')!, /billing\+next/)
   })
 })
 
@@ -204,42 +205,4 @@ test('The switch to authentication is refused before its question if a node cann
   assert.match((await s.fails(ACCESS)).text, /pg2.*no space.*authentication is still off/s)
   assert.doesNotMatch(s.textOn('pg1', PATRONI_FILE)!, /password/)
   assert.ok(!s.users.etcd.on)
-})
-
-describe('A node that leaves', () => {
-  test("keeps its access until a run gets the cluster's name, and status fails", async () => {
-    const s = await siteAt()
-    assert.match((await s.fails('all --yes', billingOn('app1'))).text, /Not revoking app2 \(billing\)/)
-    assert.deepEqual(lockedOut(s), [])
-    await failsStatus(s, billingOn('app1'))
-    assert.match(JSON.stringify(s.w.events), /removed-node/)
-  })
-
-  test("loses Patroni's certificate and password in the same run of all.ts", async () => {
-    const s = await siteAt()
-    await s.run('all --confirm-cluster demo', ONLY_PG1)
-    assert.ok(
-      isRevoked(s, s.textOn('pg2', PG_CERTIFICATE)) && !acceptsLogin(s, s.textOn('pg2', PATRONI_FILE)),
-    )
-    assert.deepEqual(lockedOut(s), ['pg2'])
-  })
-
-  test("gets no files from an old inventory, and returns only with the cluster's name", async () => {
-    const s = await siteAt()
-    await s.run(NAME, billingOn('app1'))
-    for (const command of ['05-pki', 'all --yes', `${ACCESS} --yes`]) {
-      assert.match((await s.fails(command)).text, /app2 was removed from the nodes of billing/)
-      assert.deepEqual(lockedOut(s), ['app2'])
-    }
-    await s.run(NAME)
-    assert.deepEqual(lockedOut(s), [])
-  })
-
-  test('keeps its files working if the whole key is removed', async () => {
-    const s = await siteAt()
-    const byHand = { 'access.billing': '/billing/' }
-    await s.fails(`${ACCESS} --yes`, byHand)
-    await s.run(NAME, byHand)
-    assert.deepEqual([lockedOut(s), await s.run(ACCESS, byHand)], [[], 0])
-  })
 })

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { rmSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { interrupted } from '../../../../lib/errors/problem.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
@@ -56,6 +57,22 @@ describe('A broken node', () => {
     breakAnyway(s.on('app1'))
     assert.match(await failToRenew(s), /app1 keeps the change/)
     assert.ok(hasCertificate(s, 'app1') && hasCertificate(s, 'app2'))
+  })
+
+  test('does not stop the others after a kill during its delivery', async () => {
+    const broken = async () => {
+      const s = await siteAt()
+      breakAnyway(s.on('app1'))
+      rmSync(s.local('access/billing/billing.crt'))
+      return s
+    }
+    const whole = await broken()
+    await whole.fails(ACCESS)
+    const at = whole.w.log.findIndex(line => line.includes('restart billing'))
+    const s = await broken()
+    await s.kill(at, ACCESS)
+    await s.fails(ACCESS)
+    assert.ok(hasCertificate(s, 'app2'))
   })
 
   test('shows its own cause next to that of another node', async () => {

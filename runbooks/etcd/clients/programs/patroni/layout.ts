@@ -108,7 +108,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
       ...ofVipManagers,
       {
         path: stamp,
-        content: `${sha256(JSON.stringify([wanted, isOn ? login : NO_LOGIN]))}\n`,
+        content: `${sha256(JSON.stringify([wanted, isOn ? (login ?? { username: current.username, password: current.password }) : NO_LOGIN]))}\n`,
         mode: '0600',
         isLoaded,
       },
@@ -137,8 +137,10 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
       // Without a leader, the first node that reaches etcd can become the primary.
       return leader ? String(leader.value) === name : postgres.hasUpstream
     },
-    beforeRestarts: async (run, restarts) =>
-      !reloads && restarts.some(one => one.name === unit) ? pauseForRestart(run, prefix, name, postgres) : {},
+    beforeRestarts: async (run, restarts, _others, isUrgent) =>
+      !reloads && restarts.some(one => one.name === unit)
+        ? pauseForRestart(run, prefix, name, postgres, isUrgent)
+        : {},
   }
 }
 
@@ -148,16 +150,18 @@ async function pauseForRestart(
   prefix: string,
   name: string,
   { runsPostgres, remembersPause, upstream }: Awaited<ReturnType<typeof readPostgres>>,
+  isUrgent: boolean,
 ): Promise<Partial<Service>> {
   const { cluster, options } = run
   // A new cluster waits for etcd, and has nothing to protect.
   const needsPause = runsPostgres || (await readPatroniKeys(cluster, prefix)).isInitialized
-  if (needsPause) await pausePatroni(run, prefix)
+  const only = isUrgent ? name : undefined
+  if (needsPause) await pausePatroni(run, prefix, { only })
   const before = await readPatroniKeys(cluster, prefix)
   // A node that has lost etcd has no key. Only a restart can bring such a replica back, although it stops that replica.
   const needed = runsPostgres && !remembersPause && !upstream ? name : undefined
   return {
-    blocked: () => needsPause && !options.dryRun && notPaused(cluster, prefix, needed),
+    blocked: () => needsPause && !options.dryRun && notPaused(cluster, prefix, needed, only),
     unavailable: () => waitFor(cluster, () => notBack(cluster, prefix, name, before), 60),
   }
 }

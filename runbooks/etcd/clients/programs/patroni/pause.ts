@@ -57,14 +57,18 @@ const isOwnPause = ({ config, marker }: PatroniKeys) =>
 const nodesWhere = ({ nodes }: PatroniKeys, isPaused: boolean) =>
   [...nodes].flatMap(([name, key]) => (showsPause(key) === isPaused ? asName(name) : []))
 
-/** Why a restart of Patroni, or its loss of etcd, could stop PostgreSQL now. The node `needed` must not be missing. */
+/** Why a restart of Patroni, or its loss of etcd, could stop PostgreSQL now. The node `needed` must not be missing. With `only`, the other nodes do not count. */
 export const notPaused = async (
   cluster: Cluster,
   prefix: string,
   needed?: string,
+  only?: string,
 ): Promise<Problem | undefined> => {
   const keys = await readPatroniKeys(cluster, prefix)
-  const active = [...nodesWhere(keys, false), ...(needed && !keys.nodes.has(needed) ? [asName(needed)] : [])]
+  const active = [
+    ...nodesWhere(keys, false),
+    ...(needed && !keys.nodes.has(needed) ? [asName(needed)] : []),
+  ].filter(name => !only || name === asName(only))
   if (showsPause(keys.config) && !active.length) return
   return refused(
     `Patroni (${prefix}) has not confirmed its pause${active.length ? ` on ${listedFew(active)}` : ''}`,
@@ -97,7 +101,7 @@ export const cannotPause = async (cluster: Cluster, prefix: string): Promise<Pro
 const started = new WeakMap<Cluster['facts'], Set<string>>()
 
 /** Returns the check that every node has confirmed the pause. */
-async function requestPause(cluster: Cluster, prefix: string) {
+async function requestPause(cluster: Cluster, prefix: string, only?: string) {
   await stopIf(cannotPause(cluster, prefix))
   const keys = await readPatroniKeys(cluster, prefix)
   const { member, config } = keys
@@ -108,21 +112,25 @@ async function requestPause(cluster: Cluster, prefix: string) {
       put(prefix + PAUSE_MARKER, config!.value),
     ])}`
   }
-  return () => notPaused(cluster, prefix, keys.leader && String(keys.leader.value))
+  return () => notPaused(cluster, prefix, keys.leader && String(keys.leader.value), only)
 }
 
 /** Call it inside a step. `endPauses` ends the pause. @throws Problem exit 5 unless every node has confirmed it */
-export async function pause(cluster: Cluster, prefix: string): Promise<void> {
-  await stopIf(waitFor(cluster, await requestPause(cluster, prefix), TIMEOUT))
+export async function pause(cluster: Cluster, prefix: string, only?: string): Promise<void> {
+  await stopIf(waitFor(cluster, await requestPause(cluster, prefix, only), TIMEOUT))
 }
 
 /** `pause` as a step. There is no step for a cluster that is paused. */
-export async function pausePatroni({ cluster, change }: Run, prefix: string, work = pause): Promise<void> {
+export async function pausePatroni(
+  { cluster, change }: Run,
+  prefix: string,
+  { work = pause, only }: { work?: typeof pause; only?: string } = {},
+): Promise<void> {
   const { member } = await readPatroniKeys(cluster, prefix)
   const what = `Patroni ${prefix}`
-  if (member.wouldChange(what) || !(await notPaused(cluster, prefix))) return
+  if (member.wouldChange(what) || !(await notPaused(cluster, prefix, undefined, only))) return
   await stopIf(cannotPause(cluster, prefix))
-  await change(`Pause Patroni (${prefix})`, [member], () => work(cluster, prefix), {
+  await change(`Pause Patroni (${prefix})`, [member], () => work(cluster, prefix, only), {
     notes: [{ host: member.name, what, how: 'pause until the end of this run. PostgreSQL stays writable' }],
   })
 }
@@ -136,7 +144,7 @@ async function pauseAll(run: Run, prefixes: string[]): Promise<Problem[]> {
     if (!cluster.isPlan()) checks.push(check)
   }
   for (const prefix of prefixes)
-    await pausePatroni(run, prefix, request).catch(error => problems.push(unlessInterrupted(error)))
+    await pausePatroni(run, prefix, { work: request }).catch(error => problems.push(unlessInterrupted(error)))
   const unconfirmed = () => checks.map(check => check().catch(unlessInterrupted))
   return [...problems, ...(await waitFor(run.cluster, unconfirmed, TIMEOUT))]
 }

@@ -1,7 +1,7 @@
 import { refused } from '../../../../../lib/errors/problem.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { template } from '../../../config/template.ts'
-import { type ClientFolder, usesGateway } from '../../access.ts'
+import { type ClientFolder, secondUser, usesGateway } from '../../access.ts'
 import { inDirectory, tlsFiles } from '../../installed-files.ts'
 import { folderFiles, folderText, readSmallFile, requireNoOtherUse } from '../../nodes/files.ts'
 import type { LayoutOf } from '../../nodes/layout.ts'
@@ -32,7 +32,8 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   const login =
     current !== false &&
     (await usableLogin(cluster, folder, { username: folder.user, password: current?.trim() }))
-  const username = login ? login.username : folder.user
+  const kept = variables?.includes(`"${secondUser(folder.user)}:`) ? secondUser(folder.user) : folder.user
+  const username = login ? login.username : current === false ? folder.user : kept
   // A program can have its user name in its own settings. So `password` always belongs to that user.
   if (username !== folder.user) password.path += '.next'
   const installed = [...certificates, environment, ...(login ? [password] : [])]

@@ -1,0 +1,44 @@
+import { parseYaml } from '../../../../runbooks/etcd/clients/nodes/settings.ts'
+import { revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
+import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { BILLING } from '../../../reliability/features/features.ts'
+import type { Settings } from '../../../reliability/features/world.ts'
+import { UNITS } from '../../simulation/nodes.ts'
+import { PATRONI_FILE } from '../../simulation/patroni.ts'
+import { ACCESS, ADDRESSES, type NodeName, type Site } from './fixture.ts'
+
+// What etcd accepts from the nodes of the fixture.
+
+export const CERTIFICATE = '/etc/billing/etcd/billing.crt'
+export const PG_CERTIFICATE = '/etc/patroni/etcd/pg.crt'
+export const NAME = `${ACCESS} --confirm-cluster demo`
+export const billingOn = (...nodes: NodeName[]) => ({
+  'access.billing': { write: '/billing/', nodes: nodes.map(name => ADDRESSES[name]), ...BILLING },
+})
+export const ONLY_PG1 = { 'access.pg': { patroni: '/service/', nodes: [ADDRESSES.pg1] } }
+
+export const isRevoked = ({ w }: Site, pem = '') =>
+  [...w.machines.values()].some(({ files }) => {
+    const crl = files.get(revokedFile)?.text
+    return crl && decodeCrl(Buffer.from(crl, 'latin1')).includes(inspectCertificate(pem)?.serial ?? '')
+  })
+
+export const acceptsLogin = ({ users }: Site, settings = '') => {
+  const { username, password } = Object(parseYaml(settings)!['etcd3'])
+  return !users.etcd.on || users.passwords.get(username) === `${password}\n`
+}
+
+/** The nodes whose running client etcd refuses. */
+export const lockedOut = (s: Site) => [
+  ...(['app1', 'app2'] as const).filter(name =>
+    isRevoked(s, s.on(name).programs![UNITS.billing]!.loaded![CERTIFICATE]),
+  ),
+  ...(['pg1', 'pg2'] as const).filter(
+    name =>
+      isRevoked(s, s.textOn(name, PG_CERTIFICATE)) ||
+      !acceptsLogin(s, s.on(name).programs![UNITS.patroni]!.loaded![PATRONI_FILE]),
+  ),
+]
+
+export const failsStatus = (s: Site, edit?: Settings) => s.fails('status', edit)
