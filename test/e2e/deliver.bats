@@ -109,10 +109,13 @@ nightly_job() {
 
 @test 'a rollback also restarts the client if one of the files was new' {
   on lb2 rm $FILES/etcdctl.env
-  hook lb2 check "! test -e $FILES/etcdctl.env"
+  # Without that file, the check would fail for five minutes after the rollback.
+  with_password 's/, check:.*/ }/'
+  hook lb2 start "! test -e $FILES/etcdctl.env"
   run -1 runbook 13-client-access
-  run ! on lb2 test -e /run/shop/etcd/etcdctl.env
-  hook lb2 check ''
+  on lb2 sh -c 'cd /run/shop/etcd && ! test -e etcdctl.env'
+  with_password
+  hook lb2 start ''
   run -0 runbook 13-client-access
   all_work
 }
@@ -187,7 +190,6 @@ nightly_job() {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=web -keyout shop.key -out shop.crt; cp shop.crt ca.crt'
   before=$(on lb1 sha256sum /etc/shop/tls/{ca.crt,shop.crt,shop.key})
   with_password 's,/etc/shop/etcd,/etc/shop/tls,'
-  sed -i "/^    access:/s/nodes: \[[^]]*]/nodes: [$(address lb1)]/" "$INVENTORY"
   run -5 runbook 13-client-access --yes --adopt
   [[ $output == *'/etc/shop/tls/ca.crt has a CA that this cluster has never used'* ]]
   on lb1 sha256sum -c <<<"$before"
