@@ -203,7 +203,7 @@ nightly_job() {
   with_password
 }
 
-@test 'a node that uses another etcd is skipped while that etcd answers' {
+@test 'a node that uses another etcd is skipped while that etcd answers, and then needs --adopt' {
   on etcd1 cat /opt/etcd/bin/etcd | on lb2 install /dev/stdin /usr/local/bin/etcd
   other=http://$(address lb2):2379
   on lb2 systemd-run --unit other -p Type=notify etcd --data-dir /root/other --{listen,advertise}-client-urls="$other"
@@ -213,7 +213,8 @@ nightly_job() {
   [[ $output == *"shop on $(address lb1) uses another etcd"* ]]
   [ "$(state_of lb1)" = "$before" ]
   on lb2 systemctl stop other
-  run -0 runbook 13-client-access
+  run -5 runbook 13-client-access
+  run -0 runbook 13-client-access --adopt
   all_work
 }
 
