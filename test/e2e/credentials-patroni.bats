@@ -18,6 +18,7 @@ setup_file() {
   export FOLDER=$ROOT/test/lab/pki/$LAB/access/pg
   printf '    %s\n' 'authentication: false' access: '  pg: { patroni: /postgresql-common/ }' >>"$INVENTORY"
   runbook all --yes
+  change
   install_packages
   start_three_layouts
   list_nodes "${NODES[@]}"
