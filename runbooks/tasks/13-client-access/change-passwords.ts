@@ -42,7 +42,7 @@ async function throughSecondUsers(run: Run, member: Host, folders: ClientFolder[
     folders,
     issue: () =>
       run.ensure('Create second users with the new passwords', [member], () =>
-        folders.map(folder => withSecondUser(folder, mustEnd)),
+        folders.filter(({ access }) => usesGateway(access)).map(folder => withSecondUser(folder, mustEnd)),
       ),
     end: {
       waitsFor: mustEnd ? 'none' : 'working',

@@ -4,6 +4,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { type ClientFolder, clientFolders, hasNodes, usesGateway } from '../../etcd/clients/access.ts'
 import { endCredentials } from '../../etcd/clients/credentials.ts'
 import {
+  acceptsFormerPassword,
   formerPassword,
   hasChangedPassword,
   passwordWouldBeLogged,
@@ -52,7 +53,7 @@ type Update = {
   agreed: string[]
 }
 
-/** Returns the clients with nodes that still need their new password: see `changePasswords`. */
+/** Returns the clients with nodes whose old password still works: see `changePasswords`. */
 export async function updateUsers(
   run: Run<'clients-updated' | 'revoke-unlisted' | 'now'>,
   member: Host,
@@ -80,7 +81,9 @@ export async function updateUsers(
   const byHand = replaced.filter(folder => !hasNodes(folder))
   if (!options.allowDowntime && !isUrgent) await stopIf(harmOfLockout(member, byHand))
 
-  const later = isUrgent ? [] : replaced.filter(hasNodes)
+  const delivered = hasAuth && !isRestored && !isUrgent ? clientFolders(cluster).filter(hasNodes) : []
+  const keepsFormer = await Promise.all(delivered.map(one => acceptsFormerPassword(member, one)))
+  const later = delivered.filter(({ user }, at) => rejected?.has(user) || keepsFormer[at])
   const users = (host: Host) => allUsers(host, planned(run, agreed), undefined, later)
   const losses = [
     ...(hasAuth ? await lossesOf(member, await users(member)) : []),
@@ -91,7 +94,7 @@ export async function updateUsers(
   ]
   const lostLater = later.map(({ user }) => ({
     user,
-    what: 'its current password, once its nodes have the new one',
+    what: 'any current password, once its nodes have their new login',
   }))
   await confirmLosses(
     run,

@@ -199,6 +199,19 @@ describe('A new password', () => {
   })
 })
 
+test('A service that changes to its certificate keeps its password until each node has that', async () => {
+  const s = await siteAt()
+  const { 'access.billing': billing } = billingOn('app1', 'app2')
+  await s.run(ACCESS, { 'access.billing': { ...billing, httpGateway: true } })
+  await s.run(ACCESS)
+  assert.deepEqual(s.actions(/user delete billing/), [
+    'app1 restart billing',
+    'app2 restart billing',
+    'user delete billing',
+  ])
+  assert.ok(!s.users.passwords.has('billing'))
+})
+
 test('The switch to authentication is refused before its question if a node cannot take it', async () => {
   const s = await siteAt('withoutAuth')
   s.on('pg2').isFull = true
