@@ -6,7 +6,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
 import type { Flags } from '../config/etcd-yaml.ts'
-import { flagOfVariable, flagsOf, parseUnmanagedConfig, readFlags } from '../config/formats.ts'
+import { flagOfVariable, flagsOf, parseYaml, readFlags } from '../config/formats.ts'
 import { isFlag, SECTION_FLAGS } from '../inventory/etcd-keys.ts'
 import { bracket } from '../inventory/formats.ts'
 import { UNIT, unitFile } from '../inventory/paths.ts'
@@ -37,7 +37,7 @@ export const variablesIn = (lines: string[]): Flags =>
 /** A nested key without a flag is named by its path, such as `client-transport-security.allowed-cn`. */
 const readConfigFile = async (host: Host, path: string): Promise<Flags> => {
   const text = await host.text(path)
-  const config = text === undefined ? undefined : parseUnmanagedConfig(text)
+  const config = text === undefined ? undefined : parseYaml(text)
   if (!config)
     throw refused(`Cannot read the settings of etcd on ${host.name}`, {
       because: `etcd was started with ${path}, which is now ${text === undefined ? 'missing' : 'not a YAML mapping'}`,

@@ -100,8 +100,8 @@ export const parseConfig = memoize((text): Readonly<Settings> | undefined => {
   return value instanceof Object && !Array.isArray(value) ? (value as Settings) : undefined
 })
 
-/** Parses a file of another tool as etcd does: YAML 1.1 with anchors, and the last of two equal keys applies. */
-export const parseUnmanagedConfig = (text: string): Settings | undefined => {
+/** Parses a file of another tool as Go and PyYAML do: YAML 1.1 with anchors, and the last of two equal keys applies. */
+export const parseYaml = (text: string): Settings | undefined => {
   const options = { version: '1.1', uniqueKeys: false, logLevel: 'error' } as const
   const value = attempt((): unknown => yaml().parse(text, options) ?? {})
   return value instanceof Object && !Array.isArray(value) ? (value as Settings) : undefined

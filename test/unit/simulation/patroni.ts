@@ -1,5 +1,5 @@
 import { attempt, memoize } from '../../../lib/util/functions.ts'
-import { parseYaml } from '../../../runbooks/etcd/clients/nodes/settings.ts'
+import { parseYaml } from '../../../runbooks/etcd/config/formats.ts'
 import { patroniAnswer } from '../etcd/clients/patroni-keys.ts'
 import type { Machine, ShellFunctions } from './machine.ts'
 import {

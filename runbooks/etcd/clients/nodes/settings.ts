@@ -5,7 +5,7 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { attempt } from '../../../../lib/util/functions.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { listed } from '../../../../lib/util/text.ts'
-import { environmentValue } from '../../config/formats.ts'
+import { environmentValue, parseYaml } from '../../config/formats.ts'
 import { yaml } from '../../config/yaml.ts'
 import { LOGIN } from '../../inventory/formats.ts'
 import { readSmallFile, realPath } from './files.ts'
@@ -26,9 +26,6 @@ const OPTIONS = { version: '1.1', uniqueKeys: false, logLevel: 'error' } as cons
 
 export const asValues = (value: unknown): Values | undefined =>
   value instanceof Object && !Array.isArray(value) ? (value as Values) : undefined
-
-export const parseYaml = (text: string): Values | undefined =>
-  asValues(attempt(() => yaml().parse(text, OPTIONS)))
 
 const VARIABLES = /^[ \t]*(\w+)[ \t]*=(.*)/gm
 /** A backslash or an open quote continues a value on the next line. */

@@ -1,4 +1,4 @@
-import { parseYaml } from '../../../../runbooks/etcd/clients/nodes/settings.ts'
+import { parseYaml } from '../../../../runbooks/etcd/config/formats.ts'
 import { revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'

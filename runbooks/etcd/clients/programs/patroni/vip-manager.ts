@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import { isPath } from '../../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../../lib/steps/host.ts'
-import { readFlags } from '../../../config/formats.ts'
+import { parseYaml, readFlags } from '../../../config/formats.ts'
 import { type ClientFolder, clientNames } from '../../access.ts'
 import { areCurrent, entriesIn } from '../../nodes/endpoints.ts'
 import { folderText } from '../../nodes/files.ts'
@@ -13,7 +13,6 @@ import {
   editEnvironment,
   editYaml,
   parseEnvironment,
-  parseYaml,
   readSettings,
   settingsFile,
 } from '../../nodes/settings.ts'

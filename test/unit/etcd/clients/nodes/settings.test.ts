@@ -7,10 +7,10 @@ import {
   editEnvironment,
   editYaml,
   parseEnvironment,
-  parseYaml,
   readSettings,
   settingsFile,
 } from '../../../../../runbooks/etcd/clients/nodes/settings.ts'
+import { parseYaml } from '../../../../../runbooks/etcd/config/formats.ts'
 import { FILE } from '../../../simulation/fake-hosts.ts'
 import { answering } from '../../network/fixture.ts'
 
