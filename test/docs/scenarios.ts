@@ -158,6 +158,14 @@ export const ROWS: Row[] = [
       'A team [installs the runbooks with npm](../../docs/team.md), from a tarball or a git URL, and writes its own runbook',
       'all, docs',
     ],
+    11: [
+      'The runs [deliver](../../docs/nodes.md) each client’s credentials to its nodes, pause and restart Patroni, and check that each client still works',
+      '13-client-access, all',
+    ],
+    12: [
+      'A revocation, a new password, a retired node and the switch to authentication lock no working client out, also if one node is broken or belongs to a playbook',
+      '13-client-access, all',
+    ],
   }),
 ]
 
