@@ -61,7 +61,7 @@ patroni_pids() { on_nodes systemctl show -p MainPID --value patroni@17-main; }
 
 @test 'the switch to authentication needs no confirmation, and a second run changes nothing' {
   run -10 runbook 13-client-access --dry-run
-  [[ $output == *'etcd3.password'*'Pause Patroni'*'patroni@17-main.service'* ]]
+  [[ $output == *'etcd3.password'*'Pause Patroni'*'Switch authentication on'* ]]
   undisturbed runbook 13-client-access --yes
   [ -z "$(on_nodes find "$SETTINGS.yml" "$SETTINGS.vip" /etc/patroni/etcd/pg.key -perm /o=rwx)" ]
   unchanged all
