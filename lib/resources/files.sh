@@ -154,7 +154,9 @@ enter_givable() { # USER DIRECTORY: only a directory of root that all users can 
   cd -P "$2" 2>/dev/null && [ "$PWD" = "$2" ] && [ "$(stat -c %U:%a .) $(stat -c %U ..)" = "root:755 $1" ]
 }
 
-give_directory() (! enter_givable "$@" || chown "$1" .) # USER DIRECTORY
+give_directory() { # USER DIRECTORY
+  (! enter_givable "$@" || chown "$1" .)
+}
 
 # Shown as: keep $2 as $2.before, as the user $1
 keep_before_as() { # USER PATH

@@ -80,7 +80,8 @@ async function deliverTo(run: Run, state: NodeState, mayRollBack: boolean, resta
     order: async hosts => hosts,
     // The files of a killed run are the new files, so a test would not show the old state.
     rollsBack: async () => {
-      const before = [test ?? [], check?.(0) ?? []].flat()
+      // With credentials that have ended, `test` can hang until its timeout.
+      const before = [(mayRollBack && test) || [], check?.(0) ?? []].flat()
       if (isResumed) return mayRollBack
       worked =
         !isDown && (!before.length || (await node.change({ timeout: 120, nothrow: true })`${before}`).ok)

@@ -24,6 +24,9 @@ export const NODE_SCENARIOS = {
       s.textOn('pg1', PATRONI_FILE)!.replace(/hosts: .*/, 'hosts: 10.0.7.1'),
     )
   }),
+  'status after a playbook has set Patroni up': on('status', s =>
+    s.on('pg2').files.delete('/var/lib/etcd-runbooks/nodes/demo/pg/etcd3.sha256'),
+  ),
   'a delivery to kube-apiserver': on(
     ACCESS,
     ({ w }) => addApiserver(w.machines.get('10.0.0.45:22')!, ['10.0.0.11', '10.0.0.12', '10.0.0.13']),
