@@ -43,7 +43,7 @@ keys_expired() { ! etcdctls etcd1 get --prefix --keys-only /service/ | grep -E '
 }
 
 @test "G2: PostgreSQL takes every write while authentication is switched on, also if the operator is slow" {
-  run -0 runbook 13-client-access --yes
+  run -0 runbook 13-client-access --yes --clients-updated
   [[ $output == *'Connected now: '*'systemctl restart patroni'* ]]
   eventually 60 keys_expired
   run -0 runbook 13-client-access
