@@ -69,10 +69,11 @@ roll_back() { # UNIT
   rm -f "$KEPT/$1/.restarted"
   while IFS= read -r path; do
     if [ -e "$KEPT/$1$path" ] || [ -L "$KEPT/$1$path" ]; then
-      cp -aT "$KEPT/$1$path" "$path.old"
-      [ -L "$path.old" ] || sync "$path.old"
-      [ -L "$path.old" ] || [ ! -d "$path.old" ] || rm -rf "$path" # a directory cannot replace a link
-      mv -fT "$path.old" "$path"
+      staged=${path%/*}/.${path##*/}.old # a program can load each visible file of its directory
+      cp -aT "$KEPT/$1$path" "$staged"
+      [ -L "$staged" ] || sync "$staged"
+      [ -L "$staged" ] || [ ! -d "$staged" ] || rm -rf "$path" # a directory cannot replace a link
+      mv -fT "$staged" "$path"
     else
       rm -f "$path"
     fi

@@ -5,6 +5,7 @@ import {
   Problem,
   runbookCommand,
   stopIf,
+  unlessInterrupted,
   warning,
 } from '../../../../lib/errors/problem.ts'
 import { showLog } from '../../../../lib/ssh/arguments.ts'
@@ -17,6 +18,7 @@ import { linesOf, names } from '../../../../lib/util/text.ts'
 import { inspectCertificate } from '../../pki/certificate.ts'
 import { revokedLocally } from '../../pki/local-record.ts'
 import type { ClientFolder } from '../access.ts'
+import { programOf } from '../programs/index.ts'
 import {
   isOutdated,
   obstacleOf,
@@ -227,7 +229,11 @@ export async function deliver(run: Run, folders: ClientFolder[], options: Option
   for (const folder of folders) {
     const before = known.get(folder.user)
     if (before?.hasStopped && !options.ending?.some(({ user }) => user === folder.user)) continue
+    const { beforeDelivery, afterDelivery } = programOf(folder)
+    await beforeDelivery?.(run, await readNodes(cluster, [folder]))
     const result = await deliverFolder(run, folder, options, revoked)
+    const leftToDo = await afterDelivery?.(run, await readNodes(cluster, [folder])).catch(unlessInterrupted)
+    if (leftToDo) result.obstacles.push(leftToDo)
     known.set(folder.user, { ...result, failures: [...(before?.failures ?? []), ...result.failures] })
   }
   // The second call puts this behind all other last steps.

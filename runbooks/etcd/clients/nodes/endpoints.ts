@@ -51,6 +51,16 @@ export const areCurrent = (node: Host, entries: string[], orFewer = false): bool
   )
 }
 
+/** Whether each of these endpoints is a host of this cluster, or its virtual IP. */
+export const areOwn = (node: Host, entries: string[]): boolean => {
+  const { members, loadBalancers, virtualAddress, etcd, haproxy } = node.cluster
+  const own = [
+    ...members.flatMap(namesOf).map(name => `${name} ${etcd.clientPort}`),
+    ...[...loadBalancers.flatMap(namesOf), virtualAddress?.address].map(name => `${name} ${haproxy.port}`),
+  ]
+  return entries.every(entry => parseEndpoints(node, [entry]).some(one => own.includes(keyOf(one))))
+}
+
 /** The entries of a setting, which can be a list or a text with commas. */
 export const entriesIn = (value: unknown): string[] =>
   [value].flat().flatMap(one => (typeof one === 'string' ? one.split(',').filter(entry => entry.trim()) : []))

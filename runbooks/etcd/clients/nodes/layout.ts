@@ -19,6 +19,8 @@ export type NodeFile = Partial<Attributes> & {
   keepsCopy?: boolean
   /** The processes already have what this new file stands for. So it is dated before their start. */
   isLoaded?: boolean
+  /** The operator must agree to it. */
+  changesEndpoints?: boolean
   /** Only --adopt replaces the old file. */
   isUnmanaged?: boolean
 }
@@ -53,6 +55,8 @@ export type Layout = {
   check?: (seconds: number) => Script
   /** The endpoints that the client has now, as URLs or as `host:port`. */
   endpoints: string[]
+  /** No delivery changes its endpoints. */
+  keepsEndpoints?: boolean
   /** The client does not work now, so its restart harms nothing. */
   isDown?: boolean
   /** What the operator must do after the delivery. */

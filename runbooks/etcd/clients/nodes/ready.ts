@@ -33,13 +33,12 @@ export const sourceAddresses = async (states: NodeState[]): Promise<string[]> =>
  * programs show that. So only those with one connection count then.
  */
 export const followNewEndpoints = async (cluster: Cluster, isDelivered: boolean): Promise<string[]> => {
-  const endpointsOf = ({ folder }: NodeState) => programOf(folder).endpoints
   const follows = (state: NodeState) =>
-    endpointsOf(state).by === 'delivery' &&
-    (isDelivered ? endpointsOf(state).connections === 'one' && !notCurrent(state) : !obstacleOf(state))
+    !state.delivery?.keepsEndpoints &&
+    (isDelivered ? programOf(state.folder).hasOneConnection && !notCurrent(state) : !obstacleOf(state))
   const all = await readNodes(cluster)
   // Another client on the same machine still counts.
-  const others = all.filter(state => endpointsOf(state).by === 'operator' && obstacleOf(state))
+  const others = all.filter(state => state.delivery?.keepsEndpoints && obstacleOf(state))
   return sourceAddresses(
     all.filter(state => follows(state) && !others.some(({ node }) => node.machine === state.node.machine)),
   )

@@ -25,8 +25,12 @@ export type Program = {
 
   // ---- Its nodes
   layout?: LayoutOf
-  /** Who gives it new endpoints. With `several`, its connections show those that it has. */
-  endpoints: { by: 'delivery' | 'operator'; connections: 'one' | 'several' }
+  /** It connects to one member at a time. So its connections do not show its endpoints. */
+  hasOneConnection?: true
+  /** Asks about a change that a delivery must not make unasked. */
+  beforeDelivery?: (run: Run, nodes: NodeState[]) => Promise<void>
+  /** Its work outside of the nodes' files. Returns what is left to do. */
+  afterDelivery?: (run: Run, nodes: NodeState[]) => Promise<Problem | undefined>
   /** Its name, if it is never idle. Without a connection, it is restarting, and its endpoints are unknown. */
   alwaysConnected?: string
   /** A refusal if the program also runs elsewhere than on these nodes. */

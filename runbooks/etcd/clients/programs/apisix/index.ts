@@ -22,7 +22,6 @@ export const apisix: Program = {
       endpointsIn('config.yaml') && 'Copy deployment.etcd.host from config.yaml to each node.',
     ]),
   wrongFolder: (run, folder) => wrongNamespace(run, folder, NAMESPACE),
-  endpoints: { by: 'operator', connections: 'one' },
   find: async member => {
     const { prefixes } = await findPrefixes(member, NAMESPACE.prefixesIn)
     const clients = prefixes.map(prefix => clientAt(member.cluster, NAMESPACE, prefix))

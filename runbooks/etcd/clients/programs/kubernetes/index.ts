@@ -4,6 +4,7 @@ import { INSTALL } from '../../installed-files.ts'
 import { findPrefixes, startingWith } from '../../search.ts'
 import type { Program } from '../program.ts'
 import { secondKubernetes, tooOldForKubeadm } from './checks.ts'
+import { askToEditManifests, outdatedConfigMap, updateConfigMap } from './kubeadm.ts'
 import { layout, PLACES } from './layout.ts'
 
 /** The values of --etcd-prefix among these keys, such as `/registry/`. */
@@ -38,7 +39,8 @@ export const kubernetes: Program = {
   },
   wrongClients: secondKubernetes,
   layout,
-  endpoints: { by: 'operator', connections: 'several' },
+  beforeDelivery: askToEditManifests,
+  afterDelivery: updateConfigMap,
   alwaysConnected: 'kube-apiserver',
   find: async member => {
     const { prefixes } = await findPrefixes(member, kubernetesPrefixes)
@@ -57,6 +59,13 @@ export const kubernetes: Program = {
             }
           : undefined,
     }
+  },
+  findings: async (_, readNodes) => {
+    const nodes = (await readNodes()).filter(({ folder }) => folder.access.kubernetes)
+    return Map.groupBy(nodes, ({ folder }) => folder.user)
+      .values()
+      .map(outdatedConfigMap)
+      .toArray()
   },
   remarks: ({ cluster }) => tooOldForKubeadm(cluster),
 }

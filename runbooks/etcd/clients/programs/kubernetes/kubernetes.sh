@@ -23,3 +23,29 @@ is_ready() { # URL [CERTIFICATE KEY]
   printf '%s answers %s\n' "$1" "$code"
   [ "$code" = 200 ]
 }
+
+# The kubelet starts each file whose name does not start with a dot.
+manifests_with_etcd() { # DIRECTORY
+  grep -lsF -e --etcd-servers "$1"/* | head -n 20
+}
+
+has_kubernetes() {
+  [ -e /etc/kubernetes/pki ] || command -v kubeadm || command -v k0s || command -v kube-apiserver
+}
+
+# Logs in as kubeadm's admin. The name `kubernetes` is in each serving certificate of kubeadm.
+kubernetes_api() { # ADDRESS:PORT PATH [CURL OPTION...]: prints the answer, and then a line with the HTTP status
+  config=/etc/kubernetes/super-admin.conf
+  [ -f $config ] || config=/etc/kubernetes/admin.conf
+  for field in client-certificate client-key; do sed -n "s/^ *$field-data: *//p" $config | head -n 1 | base64 -d; done >"$SESSION/kubernetes.pem"
+  sed -n 's/^ *certificate-authority-data: *//p' $config | head -n 1 | base64 -d >"$SESSION/kubernetes-ca.pem"
+  server=$1 path=$2
+  shift 2
+  curl -gsS --noproxy '*' -m 10 -w '\n%{http_code}' --cacert "$SESSION/kubernetes-ca.pem" --cert "$SESSION/kubernetes.pem" \
+    --connect-to "kubernetes:443:$server" "$@" "https://kubernetes$path"
+}
+
+# Shown as: patch $2 through the API of Kubernetes on $1
+patch_kubernetes() { # ADDRESS:PORT PATH PAYLOAD
+  kubernetes_api "$1" "$2" -f -o /dev/null -X PATCH -H 'Content-Type: application/merge-patch+json' --data-binary "@$SESSION/$3" >/dev/null
+}

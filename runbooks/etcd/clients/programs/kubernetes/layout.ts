@@ -1,27 +1,26 @@
-import { isIP } from 'node:net'
 import { dirname } from 'node:path'
 import { firstFailure, paste, refused, stopIf } from '../../../../../lib/errors/problem.ts'
-import { isPath } from '../../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../../lib/steps/host.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { waitFor } from '../../../../../lib/steps/wait.ts'
 import { linesOf, names } from '../../../../../lib/util/text.ts'
-import type { Flags } from '../../../config/etcd-yaml.ts'
-import { readFlags } from '../../../config/formats.ts'
-import { url } from '../../../inventory/formats.ts'
 import type { ClientFolder } from '../../access.ts'
-import { tlsFiles } from '../../installed-files.ts'
-import { areCurrent } from '../../nodes/endpoints.ts'
-import { folderFiles, folderText, otherUse, realPath, requireNoOtherUse } from '../../nodes/files.ts'
+import { inDirectory, type Places, tlsFiles } from '../../installed-files.ts'
+import { areCurrent, areOwn } from '../../nodes/endpoints.ts'
+import { folderFiles, folderText, otherUse, requireNoOtherUse } from '../../nodes/files.ts'
 import type { Layout, LayoutOf, NodeFile, NodeState } from '../../nodes/layout.ts'
-import { findPrograms, type RunningProgram, unknownLayout } from '../../nodes/processes.ts'
+import { unknownLayout } from '../../nodes/processes.ts'
+import { settingsFile } from '../../nodes/settings.ts'
+import { type Apiserver, fileInFlag, findApiserver, readyzOf } from './apiserver.ts'
+import { NAME, type Pod, withServers } from './pod.ts'
 
 // kube-apiserver gets its files where its flags have them. It loads a new certificate, but reads its CA only at startup.
-// No run edits a flag: kubeadm, kubespray and k0s would write it again.
+// A run edits only --etcd-servers, and only in a manifest. k0s and the tools that write a unit would undo any other edit.
 
-const NAME = 'kube-apiserver'
 const FILE_FLAGS = ['etcd-cafile', 'etcd-certfile', 'etcd-keyfile']
 const OWN_FLAGS = /^kube-apiserver etcd-(ca|cert|key)file$/
+/** Seconds. The kubelet waits up to five minutes before it starts a pod that has crashed, and counts each signal as a crash. */
+const BACK_OFF = 420
 
 /** Kubernetes docs, "PKI certificates and requirements". /etc/kubernetes/pki/ca.crt is the CA of Kubernetes. */
 export const PLACES = {
@@ -29,87 +28,73 @@ export const PLACES = {
   pair: '/etc/kubernetes/pki/apiserver-etcd-client',
   owner: 'root',
 }
+export const KUBESPRAY_DIRECTORY = '/etc/ssl/etcd/ssl'
 
-/** --etcd-servers is a list, so each further flag adds endpoints. */
-const serversOf = ({ command }: RunningProgram): string[] =>
-  command.flatMap((word, at) =>
-    word.startsWith('--etcd-servers')
-      ? (readFlags(['', word, command[at + 1] ?? ''])['etcd-servers']?.split(',') ?? [])
-      : [],
-  )
+const flagsInFolder = ({ cluster }: Host, folder: ClientFolder) =>
+  linesOf(folderText(cluster, folder, 'kube-apiserver.flags'))
+
+export const serversInFolder = (node: Host, folder: ClientFolder): string[] =>
+  flagsInFolder(node, folder).flatMap(line => /^--etcd-servers=(.*)/.exec(line)?.[1]?.split(',') ?? [])
+
+/** Whether these endpoints can stay: the members, a load balancer, or the member on this node. */
+export const areRight = (node: Host, folder: ClientFolder, servers: string[]): boolean =>
+  (areCurrent(node, servers, true) && servers.every(one => one.startsWith('https://'))) ||
+  String(servers) === String(serversInFolder(node, folder))
 
 /** The paths in the flags, or why a delivery cannot replace these files. */
-const filesInFlags = async (
-  node: Host,
-  folder: ClientFolder,
-  { pid }: RunningProgram,
-  flags: Flags,
-): Promise<{ paths?: string[]; obstacle?: string }> => {
-  const read = async (flag: string) => {
-    const path = await realPath(node, flags[flag])
-    if (!path || (await node.file(path))?.type !== 'file')
-      return { obstacle: `its --${flag} does not name a file of the node by its full path` }
-    const seen = await Promise.all(
-      [flags[flag]!, path].map(one => node.output(sh`sees_directory ${pid} ${dirname(one)}`)),
-    )
-    return seen.includes(undefined) ? { obstacle: `it does not mount the directory of ${path}` } : { path }
-  }
-  const files = await Promise.all(FILE_FLAGS.map(read))
+async function filesInFlags(node: Host, folder: ClientFolder, apiserver: Apiserver) {
+  const files = await Promise.all(FILE_FLAGS.map(flag => fileInFlag(node, apiserver, flag)))
   const paths = files.flatMap(({ path }) => path ?? [])
   const obstacle =
     files.find(file => file.obstacle)?.obstacle ?? (await otherUse(node, folder, paths, OWN_FLAGS))
   return obstacle ? { obstacle } : { paths }
 }
 
-/** The words for `is_ready`. Without anonymous requests, the certificate for the kubelets can read /readyz. */
-const readyzOf = (flags: Flags): string[] => {
-  const { 'bind-address': bind = '', 'secure-port': port = '' } = flags
-  const address = isIP(bind) && !['0.0.0.0', '::'].includes(bind) ? bind : '127.0.0.1'
-  const pair = [flags['kubelet-client-certificate'], flags['kubelet-client-key']]
-  return [
-    `${url('https', address, Number(/^\d{1,5}$/.exec(port)?.[0] ?? 6443))}/readyz`,
-    ...(pair.every(isPath) ? pair : []),
-  ]
-}
-
 /** `obstacle`: why the run cannot replace the files in its flags. */
-const wrongFlags = (node: Host, folder: ClientFolder, program: RunningProgram, obstacle?: string) => {
-  const servers = serversOf(program)
-  const hasWrongServers =
-    !areCurrent(node, servers, true) || !servers.every(one => one.startsWith('https://'))
+function wrongFlags(node: Host, folder: ClientFolder, hasWrongServers: boolean, obstacle?: string) {
   const wrong = [...(hasWrongServers ? ['etcd-servers'] : []), ...(obstacle ? FILE_FLAGS : [])]
   if (!wrong.length) return
   return refused(`${NAME} on ${node.name} needs other flags`, {
     because: obstacle ?? 'its --etcd-servers has neither the current members nor the load balancers',
     next: [
+      !obstacle &&
+        node.cluster.editsEndpoints === false &&
+        'for a static pod, add --yes, and the run edits its manifest. Otherwise:',
       'set these flags, on one node at a time, and restart it. Keep --etcd-prefix and all other flags:',
-      linesOf(folderText(node.cluster, folder, 'kube-apiserver.flags'))
+      flagsInFolder(node, folder)
         .filter(line => wrong.some(name => line.startsWith(`--${name}=`)))
         .map(paste),
-      `The folder's README.md shows where they are.${obstacle ? ` A pod must mount ${dirname(tlsFiles(folder, PLACES)[1].path)}.` : ''} Then run the same command again.`,
+      `The folder's README.md shows where they are.${obstacle ? ` A pod must mount ${dirname(PLACES.pair)}.` : ''} Then run the same command again.`,
     ],
   })
 }
 
-const atUsualPaths = async (node: Host, folder: ClientFolder, owner: { user: string; group: string }) => {
-  await requireNoOtherUse(node, folder, tlsFiles(folder, PLACES), OWN_FLAGS)
-  return folderFiles(node, folder, tlsFiles(folder, PLACES), owner)
+/** A pod that does not run shows no user. Then the key keeps its owner. */
+async function ownerOf(node: Host, key: string, process?: { user: string; group: string }) {
+  const { owner: user = 'root', group = 'root' } = (await node.file(key)) ?? {}
+  return process ?? (/^\w[\w.-]*$/.test(user + group) ? { user, group } : { user: 'root', group: 'root' })
 }
 
-const withoutProcess = async (node: Host, folder: ClientFolder): Promise<Layout> => {
-  const { owner: user = 'root', group = 'root' } = (await node.file(tlsFiles(folder, PLACES)[2].path)) ?? {}
+async function atPlaces(node: Host, folder: ClientFolder, places: Places, apiserver?: Apiserver) {
+  const files = tlsFiles(folder, places)
+  await requireNoOtherUse(node, folder, files, OWN_FLAGS)
+  return folderFiles(node, folder, files, await ownerOf(node, files[2].path, apiserver?.process))
+}
+
+/** kubespray fails if /etc/kubernetes/pki exists before its first run. It installs kubeadm only during that run. */
+async function withoutApiserver(node: Host, folder: ClientFolder): Promise<Layout> {
+  const isEmpty = (await node.output(sh`has_kubernetes`)) === undefined
+  const places = isEmpty ? inDirectory(folder, KUBESPRAY_DIRECTORY, 'root') : PLACES
   return {
     user: 'root',
-    files: await atUsualPaths(
-      node,
-      folder,
-      /^\w[\w.-]*$/.test(user + group) ? { user, group } : { user: 'root', group: 'root' },
-    ),
+    files: await atPlaces(node, folder, places),
     processes: [],
     endpoints: [],
     isDown: true,
     leftToDo: refused(`${NAME} does not run on ${node.name}, as a unit, a static pod or below k0s`, {
-      next: "start it with the flags in the folder's README.md. Its files are at those paths. Then run the same command again",
+      next: isEmpty
+        ? `run kubespray with the folder's kubespray.yml: its files are in ${KUBESPRAY_DIRECTORY}. For kubeadm or k0s, install that program first. Then run the same command again`
+        : "start it with the flags in the folder's README.md. Its files are at those paths. Then run the same command again",
     }),
   }
 }
@@ -122,65 +107,115 @@ const lastReady = (node: Host, others: NodeState[]) =>
     next: `repair ${names(others.map(one => one.node))}, or remove it from the nodes. Then run the same command again`,
   })
 
+const withoutKubelet = (node: Host) =>
+  refused(`The kubelet does not run on ${node.name}, so ${NAME} would not start again`, {
+    next: 'start the kubelet. Then run the same command again',
+  })
+
+/** kube-apiserver uses one CA file and one certificate for all its etcd clusters. */
+const otherOverrides = (node: Host) =>
+  refused(`${NAME} on ${node.name} also uses another etcd, in --etcd-servers-overrides`, {
+    because:
+      'it has one certificate for both clusters, so the files of this cluster would lock it out of the other',
+    next: 'move those resources into this cluster, and remove that flag. Or remove the key nodes, and give both clusters the same CA',
+  })
+
 /** Its supervisor starts it again. `crictl stop` sends the same signal. */
 const stopProcess = sh`
   old=$(program_pids ${NAME})
-  [ -z "$old" ] || kill $old
+  [ -z "$old" ] || kill $old 2>/dev/null || :
   until_ok ${`the old ${NAME} has exited`} is_gone $old`
 
-export const layout: LayoutOf = async (node, folder, isResumed) => {
+const restartUnit = (unit: string) => sh`
+  systemctl reset-failed ${unit} 2>/dev/null || :
+  systemctl restart ${unit} --no-block
+  wait_ready ${unit}`
+
+/** The old manifest is kept only for a rollback. The kubelet would start a copy in its directory. */
+async function editedManifest(node: Host, folder: ClientFolder, pod: Pod): Promise<NodeFile | undefined> {
+  const servers = serversInFolder(node, folder)
+  const text = withServers(pod, servers)
+  if (!text) return
+  const file = await settingsFile(
+    node,
+    pod.manifest,
+    { text, keys: [] },
+    { group: 'root', hasPassword: false },
+  )
+  return { ...file, how: `set --etcd-servers=${servers.join(',')}`, changesEndpoints: true }
+}
+
+/** A killed run can have stopped it. */
+async function untilStarted(node: Host) {
   const isMissing = async () =>
-    !(await findPrograms(node, NAME)).length &&
+    !(await findApiserver(node)) &&
     refused(`${NAME} does not run on ${node.name}, and its last change is not verified`, {
       next: `start ${NAME} there. Then run the same command again`,
     })
-  const missing = isResumed && (await firstFailure(waitFor(node.cluster, isMissing)))
+  const missing = await firstFailure(waitFor(node.cluster, isMissing))
   if (missing) throw missing
-  const [program, second] = await findPrograms(node, NAME)
-  if (second) throw unknownLayout(`several processes of ${NAME} run`)
-  if (!program) return withoutProcess(node, folder)
+}
 
-  const { pid, unit, user } = program
-  const flags = readFlags(program.command)
-  const readyz = readyzOf(flags)
+export const layout: LayoutOf = async (node, folder, isResumed) => {
+  if (isResumed) await untilStarted(node)
+  const apiserver = await findApiserver(node)
+  if (!apiserver) return withoutApiserver(node, folder)
+  const { process, pod, servers, overrides } = apiserver
+  if (!areOwn(node, overrides)) throw otherOverrides(node)
+
+  const readyz = readyzOf(apiserver)
   const [{ paths, obstacle }, status] = await Promise.all([
-    filesInFlags(node, folder, program, flags),
+    filesInFlags(node, folder, apiserver),
     node.output(sh`command -v curl >/dev/null && readyz_status ${readyz}`),
   ])
   if (status === undefined) throw unknownLayout(`curl is not installed, so /readyz of ${NAME} cannot be read`)
   if (/^40[13]$/.test(status))
     throw unknownLayout(`${NAME} refuses to show /readyz, also to --kubelet-client-certificate`)
 
-  const files: NodeFile[] = paths
-    ? await folderFiles(
-        node,
-        folder,
-        tlsFiles(folder, PLACES).map((file, at) => ({ ...file, path: paths[at]! })),
-        program,
-      )
-    : await atUsualPaths(node, folder, program)
-  const leftToDo = wrongFlags(node, folder, program, obstacle)
+  const owner = await ownerOf(node, paths?.[2] ?? `${PLACES.pair}.key`, process)
+  const inFlags = tlsFiles(folder, PLACES).map((file, at) => ({ ...file, path: paths?.[at] ?? file.path }))
+  const files = await (paths
+    ? folderFiles(node, folder, inFlags, owner)
+    : atPlaces(node, folder, PLACES, apiserver))
+  const edited =
+    pod && paths && node.cluster.editsEndpoints !== false
+      ? await editedManifest(node, folder, pod)
+      : undefined
+  const hasWrongServers = !areRight(node, folder, servers)
+  const manifest = hasWrongServers ? edited : undefined
+  const leftToDo = wrongFlags(node, folder, hasWrongServers && !manifest, obstacle)
   const isDown = status !== '200'
   // After a restore on new addresses, no file can make it ready. The operator restarts it with the new flags.
   const isCutOff = isDown && leftToDo && !isResumed
-  const used = isCutOff ? undefined : paths
-  const restart = unit
-    ? sh`
-      systemctl reset-failed ${unit} 2>/dev/null || :
-      systemctl restart ${unit} --no-block
-      wait_ready ${unit}`
-    : stopProcess
+  const isStopped = pod && !pod.isSupervised && !process
+  const used = isCutOff || isStopped ? undefined : paths
+  const { pid, unit } = process ?? {}
+  const patience = (seconds: number) => (pod && seconds ? BACK_OFF : seconds)
   return {
-    user,
-    files,
-    processes: used ? [{ name: unit ?? NAME, pid, startupFiles: used.slice(0, 1), restart }] : [],
-    test: sh`can_read ${user} ${files.map(({ path }) => path)}`,
+    user: owner.user,
+    files: [...files, ...(manifest ? [manifest] : [])],
+    processes: used
+      ? [
+          {
+            name: unit ?? NAME,
+            pid,
+            isCrashing: !pid,
+            startupFiles: used.slice(0, 1),
+            alsoRestartsFor: manifest?.path,
+            restart: unit ? restartUnit(unit) : stopProcess,
+          },
+        ]
+      : [],
+    test: sh`can_read ${owner.user} ${files.map(({ path }) => path)}`,
     // With other flags, the process does not use the new files yet.
-    check: used && (seconds => sh`retry_for ${seconds} ${`${NAME} is not ready`} is_ready ${readyz}`),
-    endpoints: serversOf(program),
+    check:
+      used && (seconds => sh`retry_for ${patience(seconds)} ${`${NAME} is not ready`} is_ready ${readyz}`),
+    endpoints: servers,
+    keepsEndpoints: !edited,
     isDown,
     leftToDo,
     beforeRestarts: async ({ options }, restarts, others) => {
+      if (restarts.length && pod?.isSupervised === false) throw withoutKubelet(node)
       if (restarts.length && !isDown && !options.dryRun) await stopIf(lastReady(node, await others()))
       return {}
     },

@@ -38,7 +38,7 @@ export const patroni: Program = {
   ],
   wrongFolder: (run, folder) => wrongNamespace(run, folder, NAMESPACE),
   layout,
-  endpoints: { by: 'delivery', connections: 'one' },
+  hasOneConnection: true,
   missedNodes,
   stopRisk: (state, { allowDowntime, ...stop }) => demotionRisk(state, allowDowntime, stop),
   beforeStop: pauseBeforeStop,

@@ -12,5 +12,4 @@ export const service: Program = {
       endpointsIn('etcdctl.env') && 'Give the program the endpoints from etcdctl.env.',
     ]),
   layout,
-  endpoints: { by: 'delivery', connections: 'several' },
 }

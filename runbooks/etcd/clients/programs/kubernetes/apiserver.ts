@@ -1,0 +1,76 @@
+import { isIP } from 'node:net'
+import { dirname } from 'node:path'
+import { isPath } from '../../../../../lib/steps/answers.ts'
+import type { Host } from '../../../../../lib/steps/host.ts'
+import { sh } from '../../../../../lib/steps/script.ts'
+import type { Flags } from '../../../config/etcd-yaml.ts'
+import { readFlags } from '../../../config/formats.ts'
+import { url } from '../../../inventory/formats.ts'
+import { realPath } from '../../nodes/files.ts'
+import { findPrograms, type RunningProgram, unknownLayout } from '../../nodes/processes.ts'
+import { fileOfPod, findPod, NAME, type Pod } from './pod.ts'
+
+/** kube-apiserver on one node: a unit, a static pod, or a process below k0s. */
+export type Apiserver = {
+  /** Undefined for a pod that does not run. */
+  process?: RunningProgram
+  pod?: Pod
+  flags: Flags
+  servers: string[]
+  /** The endpoints in --etcd-servers-overrides. */
+  overrides: string[]
+  /** Where it listens. */
+  address: string
+  port: number
+}
+
+/** A flag with a list adds to it each time. */
+const listIn = (command: string[], flag: string): string[] =>
+  command.flatMap((word, at) =>
+    word.startsWith(`--${flag}`)
+      ? (readFlags(['', word, command[at + 1] ?? ''])[flag]?.split(',') ?? [])
+      : [],
+  )
+
+/** Undefined if it neither runs nor has a manifest. @throws Problem if the node has several */
+export async function findApiserver(node: Host): Promise<Apiserver | undefined> {
+  const [process, second] = await findPrograms(node, NAME)
+  const pod = process?.unit ? undefined : await findPod(node)
+  // The kubelet can start the next pod while the previous pod still stops.
+  if (second && !pod) throw unknownLayout(`several processes of ${NAME} run`)
+  const command = pod?.command ?? process?.command
+  if (!command) return
+  const flags = readFlags(command)
+  const { 'bind-address': bind = '', 'secure-port': port = '' } = flags
+  return {
+    process,
+    pod,
+    flags,
+    servers: listIn(command, 'etcd-servers'),
+    overrides: listIn(command, 'etcd-servers-overrides').flatMap(one => one.replace(/^.*#/, '').split(';')),
+    address: isIP(bind) && !['0.0.0.0', '::'].includes(bind) ? bind : '127.0.0.1',
+    port: Number(/^\d{1,5}$/.exec(port)?.[0] ?? 6443),
+  }
+}
+
+/** The file of the node in this flag, or why a delivery cannot replace it. */
+export async function fileInFlag(node: Host, { pod, process, flags }: Apiserver, flag: string) {
+  const given = flags[flag]
+  if (pod) {
+    const path = await fileOfPod(node, pod, given)
+    return path ? { path } : { obstacle: `its --${flag} does not name a file in a directory that it mounts` }
+  }
+  const path = await realPath(node, given)
+  if (!path || (await node.file(path))?.type !== 'file')
+    return { obstacle: `its --${flag} does not name a file of the node by its full path` }
+  const seen = await Promise.all(
+    [given!, path].map(one => node.output(sh`sees_directory ${process!.pid} ${dirname(one)}`)),
+  )
+  return seen.includes(undefined) ? { obstacle: `it does not mount the directory of ${path}` } : { path }
+}
+
+/** The words for `is_ready`. Without anonymous requests, the certificate for the kubelets can read /readyz. */
+export function readyzOf({ flags, address, port }: Apiserver): string[] {
+  const pair = [flags['kubelet-client-certificate'], flags['kubelet-client-key']]
+  return [`${url('https', address, port)}/readyz`, ...(pair.every(isPath) ? pair : [])]
+}

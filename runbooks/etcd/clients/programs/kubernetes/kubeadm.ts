@@ -1,0 +1,131 @@
+import { EXIT } from '../../../../../lib/errors/exit-codes.ts'
+import {
+  type Problem,
+  paste,
+  refused,
+  unlessInterrupted,
+  warning,
+} from '../../../../../lib/errors/problem.ts'
+import type { Host } from '../../../../../lib/steps/host.ts'
+import type { Run } from '../../../../../lib/steps/run.ts'
+import { sh, upload } from '../../../../../lib/steps/script.ts'
+import { waitFor } from '../../../../../lib/steps/wait.ts'
+import { attempt } from '../../../../../lib/util/functions.ts'
+import { command } from '../../../../../lib/util/quote.ts'
+import { names } from '../../../../../lib/util/text.ts'
+import { yaml } from '../../../config/yaml.ts'
+import { bracket } from '../../../inventory/formats.ts'
+import { entriesIn } from '../../nodes/endpoints.ts'
+import type { NodeState } from '../../nodes/layout.ts'
+import { asValues, parseYaml } from '../../nodes/settings.ts'
+import { findApiserver } from './apiserver.ts'
+import { areRight, KUBESPRAY_DIRECTORY, serversInFolder } from './layout.ts'
+
+// `kubeadm upgrade` and `kubeadm join` write the manifest again, with the endpoints in the ConfigMap kubeadm-config.
+// The runs change that through the API of Kubernetes. Its keys in etcd are its own.
+
+const CONFIG_MAP = '/api/v1/namespaces/kube-system/configmaps/kubeadm-config'
+/** Seconds. After a restore, kube-apiserver can restart by itself. */
+const TIMEOUT = 90
+
+/** A run without a terminal and without --yes keeps the manifests, and delivers the other files. */
+export async function askToEditManifests({ cluster, agree, report }: Run, nodes: NodeState[]) {
+  const due = nodes.filter(({ delivery }) => delivery?.files.some(file => file.changesEndpoints))
+  if (!due.length) return
+  const ofKubespray = due.filter(({ delivery }) => delivery!.files[0]!.path.startsWith(KUBESPRAY_DIRECTORY))
+  await report(
+    ofKubespray[0] &&
+      warning('kubespray would bring the old endpoints back', {
+        next: [
+          'before its next run, change this variable:',
+          paste(
+            `etcd_access_addresses: ${serversInFolder(ofKubespray[0].node, ofKubespray[0].folder).join(',')}`,
+          ),
+        ],
+      }),
+  )
+  const question = `kube-apiserver restarts on ${names(due.map(({ node }) => node))}, one node at a time. Change --etcd-servers in its manifest?`
+  cluster.editsEndpoints ??= await agree(question).then(
+    () => true,
+    error => (error.exit === EXIT.usage ? false : Promise.reject(error)),
+  )
+}
+
+/** The start of a request from this node. Undefined unless kubeadm has written its pod. */
+async function requestFrom(node: Host) {
+  const { pod, address = '', port } = (await findApiserver(node)) ?? {}
+  const annotations = asValues(asValues(pod?.manifest.values['metadata'])?.['annotations']) ?? {}
+  const isOfKubeadm = Object.keys(annotations).some(name => name.startsWith('kubeadm.kubernetes.io/'))
+  return isOfKubeadm ? [`${bracket(address)}:${port}`, CONFIG_MAP] : undefined
+}
+
+type ConfigMap = { metadata: { resourceVersion: string }; data: { ClusterConfiguration: string } }
+
+/** Undefined without kubeadm, and without the ConfigMap. `text` is missing if no node can read it. */
+async function readConfigMap(nodes: NodeState[]) {
+  let unread: NodeState | undefined
+  for (const state of nodes.filter(({ delivery }) => delivery)) {
+    const request = await requestFrom(state.node)
+    if (!request) continue
+    unread = state
+    const answer = (await state.node.output(sh`kubernetes_api ${request} | head -c 1000000`)) ?? ''
+    if (answer.endsWith('\n404')) return
+    const { metadata, data } = attempt((): ConfigMap => JSON.parse(answer.replace(/\n200$/, ''))) ?? {}
+    const [text, version] = [data?.ClusterConfiguration, metadata?.resourceVersion]
+    if (typeof text !== 'string') continue
+    const external = asValues(asValues(parseYaml(text)?.['etcd'])?.['external'])
+    const isRight = areRight(state.node, state.folder, entriesIn(external?.['endpoints']))
+    return { ...state, request, text, version, isRight, isExternal: external !== undefined }
+  }
+  return unread && { ...unread, isRight: false, text: undefined }
+}
+
+/** For status, and for a run that cannot change the ConfigMap. */
+export async function outdatedConfigMap(nodes: NodeState[]): Promise<Problem | undefined> {
+  const found = await readConfigMap(nodes)
+  if (!found || found.isRight) return
+  const message =
+    found.text === undefined
+      ? 'Cannot read the endpoints in the ConfigMap kubeadm-config'
+      : 'The ConfigMap kubeadm-config lacks the current endpoints'
+  return refused(message, {
+    kind: 'kubeadm-outdated',
+    because: 'the next kubeadm upgrade or join writes its endpoints into the manifest',
+    next: [
+      found.text === undefined && 'a node needs a ready kube-apiserver, and /etc/kubernetes/admin.conf.',
+      "In that ConfigMap, replace the section etcd with that of the folder's kubeadm.yaml. Keep your paths:",
+      command('kubectl -n kube-system edit configmap kubeadm-config'),
+    ],
+  })
+}
+
+/** Returns what is left to do. */
+export async function updateConfigMap(run: Run, nodes: NodeState[]): Promise<Problem | undefined> {
+  const { cluster, change, hasChanged } = run
+  const isUnread = async () => {
+    const found = await readConfigMap(nodes)
+    return found && found.text === undefined && outdatedConfigMap(nodes)
+  }
+  if (hasChanged() && !cluster.isPlan() && nodes.some(({ delivery }) => delivery && !delivery.isDown))
+    await waitFor(cluster, isUnread, TIMEOUT)
+  const found = await readConfigMap(nodes)
+  if (found?.text === undefined || found.isRight || !found.isExternal) return outdatedConfigMap(nodes)
+
+  const { node, folder, request, text, version } = found
+  const servers = serversInFolder(node, folder)
+  const document = yaml().parseDocument(text)
+  document.setIn(['etcd', 'external', 'endpoints'], document.createNode(servers))
+  const patch = JSON.stringify({
+    metadata: { resourceVersion: version },
+    data: { ClusterConfiguration: document.toString({ indentSeq: false, lineWidth: 0 }) },
+  })
+  const what = 'ConfigMap kubeadm-config'
+  if (node.wouldChange(what)) return
+  const failure = await change(
+    'Update the endpoints in the ConfigMap kubeadm-config',
+    [node],
+    () => node.change`patch_kubernetes ${request} ${upload(patch)}`,
+    { notes: [{ host: node.name, what, how: `set etcd.external.endpoints to ${servers.join(',')}` }] },
+  ).then(() => undefined, unlessInterrupted)
+  return run.options.dryRun ? failure : outdatedConfigMap(nodes)
+}

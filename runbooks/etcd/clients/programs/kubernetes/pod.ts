@@ -1,0 +1,87 @@
+import { dirname, join, relative } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { isPath } from '../../../../../lib/steps/answers.ts'
+import type { Host } from '../../../../../lib/steps/host.ts'
+import { sh } from '../../../../../lib/steps/script.ts'
+import { linesOf, listed } from '../../../../../lib/util/text.ts'
+import { readFlags } from '../../../config/formats.ts'
+import { isInDirectory } from '../../../inventory/paths.ts'
+import { realPath } from '../../nodes/files.ts'
+import { findPrograms, unknownLayout } from '../../nodes/processes.ts'
+import { asValues, parseYaml, readSettings, type SettingsFile, type Values } from '../../nodes/settings.ts'
+
+// A static pod is read from its manifest, because a pod that keeps crashing has no process.
+
+export const NAME = 'kube-apiserver'
+
+export type Pod = {
+  manifest: SettingsFile
+  command: string[]
+  mounts: { inPod: string; onNode: string }[]
+  /** Whether the kubelet runs, and so starts the pod again. */
+  isSupervised: boolean
+}
+
+const listIn = (value: unknown): unknown[] => (Array.isArray(value) ? value : [])
+const objectsIn = (value: unknown): Values[] => listIn(value).map(one => asValues(one) ?? {})
+
+const commandOf = ({ command, args }: Values) => [...listIn(command), ...listIn(args)].map(String)
+
+const containerIn = ({ spec }: Values) =>
+  objectsIn(asValues(spec)?.['containers']).find(one =>
+    commandOf(one).some(word => word === NAME || word.endsWith(`/${NAME}`)),
+  )
+
+/** A stopped kubelet shows no flags. kubeadm and kubespray use the default. */
+async function manifestDirectory(node: Host, kubelet?: { command: string[] }) {
+  const { 'pod-manifest-path': flag, config } = readFlags(kubelet?.command ?? [])
+  const ofFile = !flag && config && (await readSettings(node, config, parseYaml)).values['staticPodPath']
+  return [flag, ofFile].find(isPath) ?? '/etc/kubernetes/manifests'
+}
+
+/** Undefined if the node has no manifest for kube-apiserver. @throws Problem if it has several */
+export async function findPod(node: Host): Promise<Pod | undefined> {
+  const [kubelet] = await findPrograms(node, 'kubelet')
+  const directory = await manifestDirectory(node, kubelet)
+  const paths = linesOf(await node.output(sh`manifests_with_etcd ${directory}`))
+  const files = await Promise.all(paths.map(path => readSettings(node, path, parseYaml)))
+  const [manifest, ...others] = files.filter(({ values }) => containerIn(values))
+  if (!manifest) return
+  if (others.length)
+    throw unknownLayout(`the kubelet starts each of ${listed([manifest, ...others].map(({ path }) => path))}`)
+
+  const container = containerIn(manifest.values)!
+  const volumes = objectsIn(asValues(manifest.values['spec'])!['volumes'])
+  const mounts = objectsIn(container['volumeMounts']).flatMap(({ name, mountPath: inPod, subPath }) => {
+    const onNode = asValues(volumes.find(volume => volume['name'] === name)?.['hostPath'])?.['path']
+    return isPath(inPod) && isPath(onNode) && !subPath ? { inPod, onNode } : []
+  })
+  return { manifest, command: commandOf(container), mounts, isSupervised: kubelet !== undefined }
+}
+
+/** The file of the node that the pod sees at `path`. Undefined unless the pod mounts its directory: it would keep a replaced file. */
+export async function fileOfPod(node: Host, { mounts }: Pod, path?: string): Promise<string | undefined> {
+  if (!isPath(path)) return
+  const [mount] = mounts
+    .filter(({ inPod }) => inPod === path || isInDirectory(path, inPod))
+    .sort((a, b) => b.inPod.length - a.inPod.length)
+  if (!mount || mount.inPod === path) return
+  const onNode = join(mount.onNode, relative(mount.inPod, path))
+  const [file, directory] = await Promise.all([realPath(node, onNode), realPath(node, mount.onNode)])
+  return file && directory && isInDirectory(dirname(file), directory) ? file : undefined
+}
+
+/** The text of the manifest with this --etcd-servers, and no other change. Undefined if the flag is not one word. */
+export function withServers({ manifest, command }: Pod, servers: string[]): string | undefined {
+  const [old, second] = command.filter(word => /^--etcd-servers(=|$)/.test(word))
+  if (!old?.includes('=') || second) return
+  const flag = `--etcd-servers=${servers.join(',')}`
+  const wanted = JSON.parse(JSON.stringify(manifest.values), (_, value) => (value === old ? flag : value))
+  // A comment can have the same words. So each place is tried, until only the flag differs.
+  const parts = manifest.text.split(old)
+  return parts
+    .keys()
+    .drop(1)
+    .map(at => parts.slice(0, at).join(old) + flag + parts.slice(at).join(old))
+    .find(text => isDeepStrictEqual(parseYaml(text), wanted))
+}
