@@ -1,4 +1,4 @@
-# A cluster for Kubernetes in production. docs/production.md has the commands, and docs/nodes.md explains the runs.
+# A cluster for Kubernetes in production. docs/production.md has the commands, and docs/kubernetes.md explains the runs.
 clusters:
   main:                           # choose the name before the first run
     members:

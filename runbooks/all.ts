@@ -19,7 +19,7 @@ import { etcdctlFaults } from './etcd/health/etcdctl-faults.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
-import { remindOfTargets } from './etcd/network/scrape-targets.ts'
+import { updateTargets } from './etcd/network/scrape-targets.ts'
 import { advertisedAddresses } from './etcd/pki/advertised.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { correctSettings } from './etcd/service/correct-settings.ts'
@@ -118,7 +118,7 @@ export default runbook(
     // 13-client-access cannot run before TLS is on. This check comes last, so it does not block the copy of pki/.
     if (hadTls)
       run.atEnd(() => check('Check that authentication matches the inventory', authNotApplied(cluster)))
-    remindOfTargets(cluster)
+    await updateTargets(run)
     run.atEnd(checkOwners)
     if (clientNames(cluster).length) run.atEnd(checkClientCertificates)
     run.atEnd(() => run.hasChanged() || run.suggest([]))

@@ -1,7 +1,10 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { ensureLocalFiles } from '../.././tasks/15-monitoring/local-files.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { bracket } from '../inventory/formats.ts'
 
@@ -31,12 +34,21 @@ export const targetFiles = (cluster: ClusterSpec): Record<string, string> => {
   }
 }
 
+const folderOf = ({ inventory, name }: Cluster) => join(inventory.directory, 'monitoring', name)
+
 /** The run ends with 15-monitoring in its advice, as long as the local files have other targets than the inventory. */
 export const remindOfTargets = (cluster: Cluster): void => {
-  const folder = join(cluster.inventory.directory, 'monitoring', cluster.name)
   const differs = Object.entries(targetFiles(cluster)).some(
-    ([name, text]) => textOf(join(folder, name)) !== text,
+    ([name, text]) => textOf(join(folderOf(cluster), name)) !== text,
   )
   if (cluster.monitoring.from.length && differs)
     cluster.reminders.set('targets', ['update the targets of Prometheus:', runbookCommand('15-monitoring')])
+}
+
+/** Only after 15-monitoring has written them. So the check for drift fails while Prometheus would miss a member. */
+export async function updateTargets(run: Run): Promise<void> {
+  const { cluster } = run
+  remindOfTargets(cluster)
+  if (cluster.reminders.has('targets') && existsSync(folderOf(cluster)))
+    await ensureLocalFiles(run, 'Update the targets of Prometheus', folderOf(cluster), targetFiles(cluster))
 }

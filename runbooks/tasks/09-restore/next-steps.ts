@@ -75,6 +75,8 @@ function clientsToRestart(cluster: Cluster) {
   return [
     withPassword.length > 0 &&
       warning(`A client with a password hangs until it logs in again. Restart: ${listed(withPassword)}`),
-    notice('Restart each client with a cache or a watch. It may still have keys from before the restore'),
+    notice(
+      'Restart each client with a cache or a watch, except Kubernetes. It may still have keys from before the restore',
+    ),
   ]
 }
