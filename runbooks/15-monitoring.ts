@@ -17,11 +17,11 @@ import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { clientCaFile, peerCaFile } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
+import { ensureLocalFiles } from './etcd/network/monitoring-files.ts'
 import { scrapedLoadBalancers, targetFiles } from './etcd/network/scrape-targets.ts'
 import { inspectCertificate, YEAR } from './etcd/pki/certificate.ts'
 import { daysToReplaceCa } from './etcd/pki/validity.ts'
 import { dashboard } from './tasks/15-monitoring/grafana.ts'
-import { ensureLocalFiles } from './tasks/15-monitoring/local-files.ts'
 
 const DAY = 86_400
 

@@ -4,9 +4,9 @@ import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { ensureLocalFiles } from '../.././tasks/15-monitoring/local-files.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { bracket } from '../inventory/formats.ts'
+import { ensureLocalFiles } from './monitoring-files.ts'
 
 type Target = { name: string; address: string }
 

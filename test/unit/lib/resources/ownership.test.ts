@@ -7,7 +7,7 @@ import { file, HEADER, isAsPackaged, link } from '../../../../lib/resources/file
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
-import { ensureLocalFiles } from '../../../../runbooks/tasks/15-monitoring/local-files.ts'
+import { ensureLocalFiles } from '../../../../runbooks/etcd/network/monitoring-files.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { put } from '../../simulation/machine.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
