@@ -1,6 +1,6 @@
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { runbookCommand } from '../../../lib/errors/advice.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -49,6 +49,11 @@ export const remindOfTargets = (cluster: Cluster): void => {
 export async function updateTargets(run: Run): Promise<void> {
   const { cluster } = run
   remindOfTargets(cluster)
-  if (cluster.reminders.has('targets') && existsSync(folderOf(cluster)))
-    await ensureLocalFiles(run, 'Update the targets of Prometheus', folderOf(cluster), targetFiles(cluster))
+  // JSON has no header, so this file shows that the folder is managed.
+  const jobs = textOf(join(folderOf(cluster), 'prometheus.yml'))
+  if (cluster.reminders.has('targets') && jobs?.includes(MANAGED))
+    await ensureLocalFiles(run, 'Update the targets of Prometheus', folderOf(cluster), {
+      ...targetFiles(cluster),
+      'prometheus.yml': jobs,
+    })
 }

@@ -8,6 +8,7 @@ import { HEADER } from '../../../lib/resources/files.ts'
 import preflight from '../../../runbooks/00-preflight.ts'
 import haproxyRunbook from '../../../runbooks/07-haproxy.ts'
 import monitoring from '../../../runbooks/15-monitoring.ts'
+import all from '../../../runbooks/all.ts'
 import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { haproxyConfig } from '../../../runbooks/etcd/inventory/paths.ts'
 import { dashboard } from '../../../runbooks/tasks/15-monitoring/grafana.ts'
@@ -18,6 +19,7 @@ import { needs } from '../simulation/needs.ts'
 import { simulate } from '../simulation/simulation.ts'
 import { CHAIN, PLAINTEXT } from '../simulation/started.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
+import { secured } from './promises/fixture.ts'
 
 /** Runs 15 without the runbooks that it includes, and returns its changes. */
 const written = async (directory: string, from: string[] = [], more: Partial<ClusterSpec> = {}) => {
@@ -287,4 +289,15 @@ test('the metrics port opens on every member after a kill at any command, and qu
     )
     assert.match(read(folder, 'targets.json'), /10\.0\.0\.13:2381/)
   }
+})
+
+test('the check for drift fails while the targets lack a member, and all.ts writes them', async () => {
+  const w = await secured(['firewall: { tool: nftables }', 'monitoring: { from: [10.0.0.5] }'])
+  await w.run(run => monitoring.script({ ...run, include: async () => {} }))
+  const { directory } = w.demo.inventory
+  const targets = read(directory, 'targets.json')
+  writeFileSync(join(directory, 'monitoring/demo/targets.json'), '[]')
+  assert.equal(await w.run(all, ['--dry-run']), 1)
+  await w.run(all)
+  assert.deepEqual([read(directory, 'targets.json'), await w.run(all, ['--dry-run'])], [targets, 0])
 })

@@ -5,6 +5,14 @@ is_gone() { # PID...
   for pid; do [ ! -d "/proc/$pid" ] || return; done
 }
 
+# Its supervisor starts it again. `crictl stop` sends the same signal.
+# Shown as: send SIGTERM to $1, and wait until it has exited
+stop_program() { # NAME
+  old=$(program_pids "$1")
+  # shellcheck disable=SC2086 # a list of numbers
+  { [ -z "$old" ] || kill $old 2>/dev/null || :; } && until_ok "the old $1 has exited" is_gone $old
+}
+
 # A container can have other files at the same paths. With a single mounted file, it would not see the new file.
 sees_directory() { # PID DIRECTORY
   [ "$(stat -Lc %d:%i "/proc/$1/root$2")" = "$(stat -Lc %d:%i "$2")" ]

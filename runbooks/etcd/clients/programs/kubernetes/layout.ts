@@ -120,12 +120,6 @@ const otherOverrides = (node: Host) =>
     next: 'move those resources into this cluster, and remove that flag. Or remove the key nodes, and give both clusters the same CA',
   })
 
-/** Its supervisor starts it again. `crictl stop` sends the same signal. */
-const stopProcess = sh`
-  old=$(program_pids ${NAME})
-  [ -z "$old" ] || kill $old 2>/dev/null || :
-  until_ok ${`the old ${NAME} has exited`} is_gone $old`
-
 const restartUnit = (unit: string) => sh`
   systemctl reset-failed ${unit} 2>/dev/null || :
   systemctl restart ${unit} --no-block
@@ -202,7 +196,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
             isCrashing: !pid,
             startupFiles: used.slice(0, 1),
             alsoRestartsFor: manifest?.path,
-            restart: unit ? restartUnit(unit) : stopProcess,
+            restart: unit ? restartUnit(unit) : sh`stop_program ${NAME}`,
           },
         ]
       : [],

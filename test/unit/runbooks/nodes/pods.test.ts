@@ -1,0 +1,204 @@
+import assert from 'node:assert/strict'
+import { rmSync } from 'node:fs'
+import { describe, test } from 'node:test'
+import { addPod, KUBELET, MANIFEST, type PodMachine } from '../../simulation/kubelet.ts'
+import { rejectNewFiles, writeFile } from '../../simulation/nodes.ts'
+import { ACCESS, ADDRESSES, type NodeName, newSite, SETTINGS, type Site, SWAP } from './fixture.ts'
+
+const NODES = ['app1', 'app2'] as const
+const CERTIFICATE = '/etc/kubernetes/pki/apiserver-etcd-client.crt'
+const [OLD, NEW] = ['https://10.0.0.13:2379', 'https://10.0.0.14:2379']
+const withNodes = (...nodes: string[]) => ({ 'access.production': { kubernetes: true, nodes } })
+
+const setUp = async () => {
+  const { 'etcd.version': version, members } = SETTINGS
+  const site = newSite({ 'etcd.version': version, members, ...withNodes(ADDRESSES.app1, ADDRESSES.app2) })
+  await site.run('all')
+  return { site, reset: site.savepoint() }
+}
+let shared: ReturnType<typeof setUp> | undefined
+
+/** Two static pods that have their files. */
+const withPods = async (edit?: (manifest: string) => string) => {
+  shared ??= setUp()
+  const { site, reset } = await shared
+  reset()
+  // Each pod is connected to each of its endpoints.
+  site.w.forge(({ address }, query, honest) =>
+    query.startsWith('output connected')
+      ? NODES.flatMap(name =>
+          podOn(site, name).started?.includes(`//${address}:`) ? `${ADDRESSES[name]}:40000` : [],
+        ).join('\n')
+      : honest,
+  )
+  for (const name of NODES) addPod(site.on(name), edit)
+  return site
+}
+
+const podOn = (s: Site, name: NodeName) => (s.on(name) as PodMachine).pod
+const restarted = (s: Site) => s.actions(/^\S+(?=: stop_program)/)
+const hasCertificate = (s: Site, name: NodeName, path = CERTIFICATE) =>
+  s.textOn(name, path) === s.inFolder('production', 'production.crt')
+const renew = (s: Site) => rmSync(s.local('access/production/production.crt'))
+const atKubespraysPaths = (manifest: string) =>
+  manifest
+    .replace(/(?<=--etcd-\w+file=)\/etc\/kubernetes\/pki(\/etcd)?/g, '/etc/ssl/etcd/ssl')
+    .replaceAll('/etc/ca-certificates', '/etc/ssl/etcd/ssl')
+
+describe('A static pod', () => {
+  test('that has its files needs no change', async () => {
+    const s = await withPods()
+    assert.equal(await s.run(ACCESS), 0)
+    await s.run('status').catch(() => {})
+    assert.doesNotMatch(JSON.stringify(s.w.events), /kubeadm-outdated|node-/)
+  })
+
+  test('that keeps crashing gets its files at the paths of its manifest, and the time of a back-off', async () => {
+    const s = await withPods(atKubespraysPaths)
+    podOn(s, 'app1').started = undefined
+    await s.run(ACCESS)
+    assert.ok(hasCertificate(s, 'app1', '/etc/ssl/etcd/ssl/apiserver-etcd-client.crt'))
+    assert.match(s.w.log.join('\n'), /10\.0\.0\.41: retry_for 420 /)
+  })
+
+  test('that mounts single files keeps them, and gets its flags printed', async () => {
+    const s = await withPods(manifest => manifest.replace(/(?<=ath: )\/etc\/ca-certificates/g, CERTIFICATE))
+    assert.match(
+      (await s.fails(ACCESS)).text,
+      /--etcd-certfile does not name a file in a directory that it mounts/,
+    )
+  })
+
+  test('is not stopped while no kubelet would start it', async () => {
+    const s = await withPods()
+    s.on('app1').files.delete(`active ${KUBELET}`)
+    writeFile(s.on('app1'), '/etc/kubernetes/pki/etcd/ca.crt', 'old')
+    assert.match((await s.fails(ACCESS)).text, /The kubelet does not run on app1/)
+    assert.deepEqual(restarted(s), [])
+  })
+
+  test('with a copy of its manifest is reported', async () => {
+    const s = await withPods()
+    writeFile(s.on('app1'), `${MANIFEST}.bak`, s.textOn('app1', MANIFEST)!)
+    assert.match((await s.fails(ACCESS)).text, /the kubelet starts each of .*\.bak/)
+  })
+
+  test('with --etcd-servers-overrides is refused before any change, unless they name this cluster', async () => {
+    const overrides = (url: string) => (manifest: string) =>
+      manifest.replace('    - --secure-port', `    - --etcd-servers-overrides=/events#${url}\n$&`)
+    let s = await withPods(overrides(`${OLD};https://10.0.7.1:2379`))
+    renew(s)
+    assert.match((await s.fails(ACCESS)).text, /app1 also uses another etcd, in --etcd-servers-overrides/)
+    assert.doesNotMatch(s.w.log.join('\n'), /^10\.0\.0\.4/m)
+    s = await withPods(overrides(OLD))
+    assert.equal(await s.run(ACCESS), 0)
+  })
+})
+
+test('A node without Kubernetes gets its files where kubespray needs them', async () => {
+  const s = await withPods()
+  const { text } = await s.fails(ACCESS, withNodes(ADDRESSES.app1, ADDRESSES.app2, ADDRESSES.pg1))
+  assert.match(text, /does not run on pg1.*kubespray/s)
+  assert.ok(hasCertificate(s, 'pg1', '/etc/ssl/etcd/ssl/production.crt'))
+  assert.ok(![...s.on('pg1').files.keys()].some(path => path.startsWith('/etc/kubernetes')))
+})
+
+describe('A new member', () => {
+  test('reaches each manifest and the ConfigMap before the old member leaves, and nothing else changes', async () => {
+    const s = await withPods(
+      manifest => `# was: --etcd-servers=${/--etcd-servers=(.*)/.exec(manifest)![1]}\n${manifest}`,
+    )
+    const [manifest, configuration] = [s.textOn('app1', MANIFEST)!, podOn(s, 'app1').configuration!]
+    await s.run('11-members --dry-run', SWAP)
+    assert.match(JSON.stringify(s.w.events), /set --etcd-servers=[^"]*10\.0\.0\.14.*ConfigMap kubeadm-config/)
+
+    await s.run('11-members', SWAP)
+    assert.deepEqual(s.actions(/^\S+(?=: stop_program)|patch_kubernetes|member remove/), [
+      ...[ADDRESSES.app1, ADDRESSES.app2, 'patch_kubernetes', 'member remove'],
+    ])
+    assert.equal(
+      s.w.asked.filter(question => /Change --etcd-servers in its manifest/.test(question)).length,
+      1,
+    )
+    for (const name of NODES)
+      assert.equal(podOn(s, name).started, manifest.replace(/(?<=- --etcd-servers=.*)13:2379/, '14:2379'))
+    assert.equal(podOn(s, 'app1').configuration, configuration.replace(OLD, NEW))
+    assert.deepEqual(
+      [...s.on('app1').files.keys()].filter(path => path.includes('manifests')),
+      [MANIFEST],
+    )
+    assert.doesNotMatch(s.w.log.join(), /keep_before \S*manifests/)
+  })
+
+  test('for each old member needs no confirmation about the clients', async () => {
+    const s = await withPods()
+    await s.run('11-members', { members: { etcd4: '10.0.0.14', etcd5: '10.0.0.15', etcd6: '10.0.0.16' } })
+    assert.doesNotMatch(podOn(s, 'app2').started!, /10\.0\.0\.1[123]/)
+  })
+
+  test('changes no pod that has all current members in another order', async () => {
+    const s = await withPods(manifest => manifest.replace(/(--etcd-servers=)(.*?),(.*)/, '$1$3,$2'))
+    assert.deepEqual([await s.run(ACCESS), restarted(s)], [0, []])
+  })
+
+  test('is rolled back on a pod that fails with it', async () => {
+    const s = await withPods()
+    const manifest = s.textOn('app1', MANIFEST)
+    rejectNewFiles(s.on('app1'))
+    assert.match((await s.fails('11-members', SWAP)).text, /app1 is rolled back and healthy; app2 unchanged/)
+    for (const name of NODES) assert.equal(podOn(s, name).started, manifest)
+  })
+
+  test('names the variable of kubespray', async () => {
+    const s = await withPods(atKubespraysPaths)
+    await s.run('11-members', SWAP)
+    assert.match(JSON.stringify(s.w.events), /etcd_access_addresses: [^"]*10\.0\.0\.14:2379/)
+  })
+})
+
+describe('The ConfigMap kubeadm-config', () => {
+  const kinds = async (s: Site) => {
+    await s.run('status').catch(() => {})
+    return s.w.events
+      .find(event => event.event === 'status')!
+      .findings.map(({ level, kind }) => `${level} ${kind}`)
+  }
+
+  test('with a former member fails status, until a run has corrected it', async () => {
+    const s = await withPods()
+    const pod = podOn(s, 'app1')
+    pod.configuration = pod.configuration!.replace(OLD, NEW)
+    assert.ok((await kinds(s)).includes('fail kubeadm-outdated'))
+    await s.run(ACCESS)
+    assert.ok(!(await kinds(s)).includes('fail kubeadm-outdated'))
+  })
+
+  test('is corrected after a restore', async () => {
+    const s = await withPods()
+    await s.backUp()
+    const pod = podOn(s, 'app1')
+    pod.configuration = pod.configuration!.replace(OLD, NEW)
+    await s.run('09-restore --snapshot latest --confirm-cluster demo')
+    assert.ok(podOn(s, 'app1').configuration!.includes(OLD))
+  })
+
+  test('that cannot be read or has no external etcd delays no delivery, and the run prints the step', async () => {
+    for (const configuration of [undefined, 'etcd: { local: {} }']) {
+      const s = await withPods()
+      for (const name of NODES) podOn(s, name).configuration = configuration
+      renew(s)
+      assert.match((await s.fails(ACCESS)).text, /kubectl -n kube-system edit configmap kubeadm-config/)
+      assert.ok(hasCertificate(s, 'app2') && (await kinds(s)).includes('fail kubeadm-outdated'))
+    }
+  })
+})
+
+test('A nightly job delivers the certificates, and keeps a manifest that needs an answer', async () => {
+  const s = await withPods(manifest => manifest.replace(`,${OLD}`, ''))
+  renew(s)
+  s.w.closeTerminal()
+  assert.match((await s.fails('05-pki')).text, /app1 needs other flags.*add --yes/s)
+  assert.deepEqual([hasCertificate(s, 'app1'), restarted(s)], [true, []])
+  await s.run('05-pki --yes')
+  assert.deepEqual(restarted(s), [ADDRESSES.app1, ADDRESSES.app2])
+})
