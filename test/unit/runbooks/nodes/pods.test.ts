@@ -132,7 +132,9 @@ describe('A new member', () => {
 
   test('for each old member needs no confirmation about the clients', async () => {
     const s = await withPods()
-    await s.run('11-members', { members: { etcd4: '10.0.0.14', etcd5: '10.0.0.15', etcd6: '10.0.0.16' } })
+    const members = { etcd4: '10.0.0.14', etcd5: '10.0.0.15' }
+    await s.run('11-members', { members: { etcd3: '10.0.0.13', ...members } })
+    await s.run('11-members', { members: { ...members, etcd6: '10.0.0.16' } })
     assert.doesNotMatch(podOn(s, 'app2').started!, /10\.0\.0\.1[123]/)
   })
 
