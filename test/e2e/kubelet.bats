@@ -1,0 +1,132 @@
+#!/usr/bin/env bats
+# examples/kubernetes.yaml goes through its life below three real kubelets, while a client writes. The tests build on one another.
+
+# bats file_tags=thorough
+bats_require_minimum_version 1.5.0
+load cluster/lab.bash
+load cluster/checks.bash
+load clients/folder-writers.bash
+load cluster/production.bash
+load clients/kubelet.bash
+
+setup_file() {
+  needs_kubelet
+  example_lab e2e-kubelet --members 6 --lbs 4
+  # The second line is for the nodes.
+  SUDO_PASSWORD+=$'\n'$SUDO_PASSWORD
+}
+teardown_file() {
+  [ -z "${CLIENTS-}" ] || stop_clients
+  lab_down
+}
+
+setup() { continue_example; }
+teardown() { note_failure; }
+
+@test 'H13: all.ts puts the files where kubeadm and kubespray expect them' {
+  install -m 644 examples/kubernetes.yaml hosts.yaml
+  sed -i 's/10\.0\.0\.4\([123]\)/10.0.0.10\1/g' hosts.yaml
+  adapt_example
+  create_repositories
+  for node in 101 102; do install_kubeadm $node; done
+  run -5 page_step 3
+  [ "$(grep -c 'kube-apiserver does not run on' <<<"$output")" -ge 3 ]
+  at 101 cat /etc/kubernetes/pki/apiserver-etcd-client.crt | cmp - $FOLDER/kubernetes.crt
+  at $KUBESPRAY_NODE cat /etc/ssl/etcd/ssl/kubernetes.crt | cmp - $FOLDER/kubernetes.crt
+  at $KUBESPRAY_NODE test ! -e /etc/kubernetes
+}
+
+@test 'H13: kubeadm starts with the folder, and the other steps end with a healthy cluster' {
+  install_kubeadm $KUBESPRAY_NODE
+  start_control_plane
+  start_writer
+  before=$(apiserver_pids)
+  for step in 4 5; do page_step $step; done
+  run -0 page_step 6
+  printed_healthy
+  [[ $(admin auth status) == *'Authentication Status: true'* ]]
+  runbook all --dry-run
+  [ "$(apiserver_pids)" = "$before" ]
+  control_plane_holds
+}
+
+@test 'H13: a renewal reaches each pod without a restart' {
+  before=$(apiserver_pids)
+  (cd "$ROOT" && node test/e2e/pki/shorten.ts "$OLDPWD/pki/main/client-ca.key" 1800000) <$FOLDER/kubernetes.crt >shortened.crt
+  cat shortened.crt >$FOLDER/kubernetes.crt
+  runbook 05-pki </dev/null
+  openssl x509 -checkend 1900000 -in $FOLDER/kubernetes.crt
+  [ "$(apiserver_pids)" = "$before" ]
+  control_plane_holds
+}
+
+@test "H13: a revocation repairs a pod in CrashLoopBackOff, at kubespray's paths" {
+  at $KUBESPRAY_NODE sh -c "echo damaged >$(file_in_flag $KUBESPRAY_NODE key) && kill -KILL \$(pgrep -x kube-apiserver)"
+  eventually 400 waits_for $KUBESPRAY_NODE 1m20s
+  run -1 runbook status
+  mkdir -p pki/main/revoked && cp $FOLDER/kubernetes.crt pki/main/revoked
+  answered 13-client-access
+  run -1 cmp $FOLDER/kubernetes.crt pki/main/revoked/kubernetes.crt
+  at $KUBESPRAY_NODE test ! -e /etc/kubernetes/pki/apiserver-etcd-client.crt
+  control_plane_holds
+}
+
+# The kubelet still remembers the crashes of the last stage, and counts the restart as another.
+@test "H13: both CAs are replaced, and the run outwaits the kubelet's back-off" {
+  old=$(sed -n 2p pki/main/client-ca.crt)
+  answered 12-rotate-certificates --ca
+  waits_for $KUBESPRAY_NODE 2m40s
+  answered 12-rotate-certificates --finish
+  run -1 grep -Fx "$old" $FOLDER/ca.crt
+  control_plane_holds
+}
+
+@test 'H13: a retired node loses its access' {
+  at 102 cat "$(file_in_flag 102 cert)" "$(file_in_flag 102 key)" | at 11 tee /root/retired.pem >/dev/null
+  connect=(at 11 curl -fsS -m 5 --cacert /etc/etcd/ssl/client-ca.crt --cert /root/retired.pem "https://$NET.11:2379/version")
+  "${connect[@]}"
+  edit "s/ $NET.102,//"
+  answered all
+  run ! "${connect[@]}"
+  run -1 has_folder 102
+  run ! create 102 retired
+  at 102 sh -c 'systemctl stop kubelet; kill -KILL $(pgrep -x kube-apiserver) || :'
+  control_plane_holds
+}
+
+@test 'H13: three new members replace all members, and reach each manifest and the ConfigMap' {
+  cp "$CLIENTS/acknowledged" "$CLIENTS/in-backup"
+  answered 08-backup --now | grep -o 'main-etcd.*\.db' | tail -n 1 >"$CLIENTS/backup"
+  before=$(cluster_configuration | grep -v :2379)
+  # The inventory must keep one member that has the data.
+  edit "s/^      etcd1: .*/      etcd4: $NET.14/; s/^      etcd2: .*/      etcd5: $NET.15/"
+  run -10 answered 11-members --dry-run
+  [[ $output == *"$MANIFEST"*--etcd-servers=*kubeadm-config* ]]
+  run -0 answered 11-members
+  [[ $output == *"etcd_access_addresses: $(member_urls)"* ]]
+  control_plane_holds
+  edit "s/^      etcd3: .*/      etcd6: $NET.16/"
+  answered 11-members
+  [ "$(admin member list | cut -d , -f 3 | sort | xargs)" = 'etcd4 etcd5 etcd6' ]
+  [ "$(cluster_configuration | grep -v :2379)" = "$before" ]
+  answered 15-monitoring
+  control_plane_holds
+}
+
+@test 'H13: a restore brings back an old ConfigMap, and the run corrects it' {
+  create 101 after-backup
+  answered 09-restore --snapshot "$(<"$CLIENTS/backup")"
+  [ "$(urls_in_config_map)" = "$(member_urls)" ]
+  run ! api 101 $OBJECTS/after-backup
+  stop_clients
+  cp "$CLIENTS/in-backup" "$CLIENTS/acknowledged"
+  start_writer
+  control_plane_holds
+}
+
+@test 'H13: kubeadm upgrade diff shows no change of the endpoints' {
+  run -0 upgrade_diff 101
+  [[ $output != *etcd-servers* ]]
+  runbook all --dry-run
+  has_always_served
+}
