@@ -114,6 +114,8 @@ teardown() { note_failure; }
 }
 
 @test 'H13: a restore brings back an old ConfigMap, and the run corrects it' {
+  # kubeadm's docs advise that. The run then logs in with admin.conf.
+  at 101 rm /etc/kubernetes/super-admin.conf
   create 101 after-backup
   answered 09-restore --snapshot "$(<"$CLIENTS/backup")"
   [ "$(urls_in_config_map)" = "$(member_urls)" ]
@@ -125,8 +127,13 @@ teardown() { note_failure; }
 }
 
 @test 'H13: kubeadm upgrade diff shows no change of the endpoints' {
-  run -0 upgrade_diff 101
-  [[ $output != *etcd-servers* ]]
   runbook all --dry-run
+  prepare_upgrade 101
+  run -0 at 101 kubeadm upgrade diff v$KUBERNETES_VERSION
+  [[ $output != *etcd-servers* ]]
   has_always_served
+  # The diff would show other endpoints.
+  at 101 sed -i "s/$NET.16:/$NET.13:/" $MANIFEST
+  run -0 at 101 kubeadm upgrade diff v$KUBERNETES_VERSION
+  [[ $output == *"+    - --etcd-servers=$(member_urls)"* ]]
 }

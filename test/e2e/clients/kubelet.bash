@@ -156,8 +156,9 @@ control_plane_holds() {
   runbook status
 }
 
-# upgrade_diff NODE: kubeadm reads the Node and its mirror pod, which a standalone kubelet does not create
-upgrade_diff() {
+# kubeadm upgrade reads the Node and its mirror pod, which a standalone kubelet does not create.
+# It also reads two more manifests. Their images are missing, so this stops the kubelet. Its pod keeps running.
+prepare_upgrade() {
   local name
   name=$(at "$1" hostname)
   post "$1" /api/v1/nodes "$(jq -n --arg name "$name" '{ metadata: { $name,
@@ -166,6 +167,7 @@ upgrade_diff() {
     metadata: { name: "kube-apiserver-\($name)", labels: { component: "kube-apiserver", tier: "control-plane" }, annotations: {
       "kubernetes.io/config.mirror": "lab", "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": $endpoint } },
     spec: { nodeName: $name, containers: [{ name: "kube-apiserver", image: "kube-apiserver" }] } }')"
-  phase "$1" kubeconfig kubelet >&2
-  at "$1" kubeadm upgrade diff v$KUBERNETES_VERSION --controller-manager-manifest /dev/null --scheduler-manifest /dev/null
+  at "$1" systemctl stop kubelet
+  phase "$1" kubeconfig kubelet
+  for name in controller-manager scheduler; do phase "$1" control-plane $name; done
 }
