@@ -129,10 +129,10 @@ printed_flags() { printed '--etcd-[a-z]+=' | sort -u; }
   has_always_served
 }
 
-@test 'after a kill while the pod restarts, the same command resumes, and each process loads the new CA' {
+@test 'after a kill while the last node restarts, the same command resumes, and each process loads the new CA' {
   before=$(own_files)
   begin 12-rotate-certificates --finish --yes
-  on lb1 timeout 600 sh -c 'until systemctl show -p SubState kube-apiserver | grep auto-restart; do sleep 1; done'
+  on lb1 timeout 600 sh -c 'until systemctl is-active kube-apiserver | grep -x activating; do sleep 0.2; done'
   kill_run
   runbook 12-rotate-certificates --finish --yes --wait 5m
   has_folder

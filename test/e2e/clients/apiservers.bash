@@ -1,7 +1,5 @@
 # Three kube-apiservers that share their CA and their certificate with etcd, as with kubeasz. Load after unmanaged.bash.
-#   etcd1   a unit of root
-#   etcd2   a unit of the user kube
-#   lb1     a pod. The lab has no cgroup controllers for a kubelet, so systemd provides its cgroup, its mounts and its restarts
+# Each is a unit: of the user kube on etcd2, and of root on the other nodes. kubelet.bash has static pods.
 
 NODES=(etcd1 etcd2 lb1)
 UNIT=/etc/systemd/system/kube-apiserver.service
@@ -20,22 +18,15 @@ api() {
 create() { api "$1" $CONFIGMAPS -o /dev/null -H 'Content-Type: application/json' -d "{\"metadata\":{\"name\":\"$2\"}}"; }
 
 start_apiserver() {
-  local supervision
-  case $1 in
-    etcd1) supervision=Type=notify ;;
-    etcd2) supervision=$'Type=notify\nUser=kube' ;;
-    lb1) supervision="Slice=kubepods-burstable.slice
-RootDirectory=/image
-MountAPIVFS=yes
-BindReadOnlyPaths=/usr /lib /lib64 $SHARED /etc/kubernetes/pki" ;;
-  esac
+  local user=root
+  [ "$1" != etcd2 ] || user=kube
   on "$1" install /dev/stdin /usr/local/bin/kube-apiserver <"$(command -v kube-apiserver)"
   give "$1" $SHARED ca.pem kubernetes.pem kubernetes-key.pem
   [ "$1" != etcd2 ] || on "$1" sh -ec "useradd --system kube; chown kube $SHARED/kubernetes-key.pem"
-  [ "$1" != lb1 ] || on "$1" mkdir /image /etc/kubernetes/pki
   write "$1" $UNIT <<END
 [Service]
-$supervision
+Type=notify
+User=$user
 ExecStart=/usr/local/bin/kube-apiserver \\
   --etcd-servers=$(joined https://ADDRESS:2379) \\
   --etcd-cafile=$SHARED/ca.pem \\
