@@ -166,6 +166,10 @@ export const ROWS: Row[] = [
       'A revocation, a new password, a retired node and the switch to authentication lock no working client out, also if one node is broken or belongs to a playbook',
       '13-client-access, all',
     ],
+    13: [
+      'Below a real kubelet, [kube-apiserver](../../docs/kubernetes.md) gets new files and new endpoints without an edit by hand, and kubeadm keeps them',
+      '11-members, 13-client-access',
+    ],
   }),
 ]
 

@@ -1,5 +1,6 @@
 import { rmSync } from 'node:fs'
 import type { Settings } from '../../../reliability/features/world.ts'
+import { addPod, type PodMachine } from '../../simulation/kubelet.ts'
 import { addApiserver, writeFile } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
 import { ACCESS, type Site, siteAt } from '../nodes/fixture.ts'
@@ -32,6 +33,19 @@ export const NODE_SCENARIOS = {
     ({ w }) => addApiserver(w.machines.get('10.0.0.45:22')!, ['10.0.0.11', '10.0.0.12', '10.0.0.13']),
     { 'access.billing': '/billing/', 'access.k8s': { kubernetes: true, nodes: ['10.0.0.45'] } },
   ),
+  'a delivery to a static pod': on(
+    ACCESS,
+    ({ w }) => {
+      const m = w.machines.get('10.0.0.45:22') as PodMachine
+      addApiserver(m, [])
+      addPod(m, manifest => manifest.replace(',https://10.0.0.13:2379', ''))
+      m.pod.configuration = m.pod.configuration!.replace('10.0.0.13', '10.0.0.99')
+    },
+    { 'access.k8s': { kubernetes: true, nodes: ['10.0.0.45'] } },
+  ),
+  'a delivery to a node without Kubernetes': on(ACCESS, () => {}, {
+    'access.k8s': { kubernetes: true, nodes: ['10.0.0.45'] },
+  }),
   '12-rotate-certificates without the keys of the CAs': on('12-rotate-certificates --ca', s =>
     ['client-ca.key', 'client-ca.crt', 'peer-ca.key', 'peer-ca.crt'].map(name => rmSync(s.local(name))),
   ),

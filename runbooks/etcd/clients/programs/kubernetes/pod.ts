@@ -4,11 +4,11 @@ import { isPath } from '../../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../../lib/steps/host.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { linesOf, listed } from '../../../../../lib/util/text.ts'
-import { readFlags } from '../../../config/formats.ts'
+import { parseYaml, readFlags } from '../../../config/formats.ts'
 import { isInDirectory } from '../../../inventory/paths.ts'
 import { realPath } from '../../nodes/files.ts'
 import { findPrograms, unknownLayout } from '../../nodes/processes.ts'
-import { asValues, parseYaml, readSettings, type SettingsFile, type Values } from '../../nodes/settings.ts'
+import { asValues, readSettings, type SettingsFile, type Values } from '../../nodes/settings.ts'
 
 // A static pod is read from its manifest, because a pod that keeps crashing has no process.
 
