@@ -54,6 +54,7 @@ const EXCEPTIONS = [
   /^lsinitramfs /, // removes its temporary file
   /^page_sizes /, // its transaction has one get
   /^haproxy_command \S+ show /,
+  /^kubernetes_api \$VALUE$/, // without options for curl, it sends a GET
 ]
 
 const changesOf = ([name, ...rest]: string[], callers: string[]): string[] => {
