@@ -175,6 +175,26 @@ async function deliverFolder(run: Run, folder: ClientFolder, options: Options, r
   return result
 }
 
+/** An edit that needs a question comes after the files. So it can be rolled back, and never delays a certificate. */
+async function deliverInPasses(run: Run, folder: ClientFolder, options: Options, revoked: Set<string>) {
+  const { cluster } = run
+  const { askToEdit, afterDelivery } = programOf(folder)
+  const answer = cluster.editsEndpoints
+  cluster.editsEndpoints = false
+  let result = await deliverFolder(run, folder, options, revoked).finally(() => {
+    cluster.editsEndpoints = answer
+  })
+  if (result.hasStopped || options.ending?.some(({ user }) => user === folder.user)) return result
+
+  if (await askToEdit?.(run, await readNodes(cluster, [folder]))) {
+    const edited = await deliverFolder(run, folder, {}, revoked)
+    result = { ...edited, failures: [...result.failures, ...edited.failures] }
+  }
+  const nodes = () => readNodes(cluster, [folder])
+  const leftToDo = !result.hasStopped && (await afterDelivery?.(run, await nodes()).catch(unlessInterrupted))
+  return leftToDo ? { ...result, obstacles: [...result.obstacles, leftToDo] } : result
+}
+
 /** The result of each client in this run. By the facts, because each inspection copies the cluster. */
 const results = new WeakMap<Cluster['facts'], Map<string, Result>>()
 
@@ -229,11 +249,7 @@ export async function deliver(run: Run, folders: ClientFolder[], options: Option
   for (const folder of folders) {
     const before = known.get(folder.user)
     if (before?.hasStopped && !options.ending?.some(({ user }) => user === folder.user)) continue
-    const { beforeDelivery, afterDelivery } = programOf(folder)
-    await beforeDelivery?.(run, await readNodes(cluster, [folder]))
-    const result = await deliverFolder(run, folder, options, revoked)
-    const leftToDo = await afterDelivery?.(run, await readNodes(cluster, [folder])).catch(unlessInterrupted)
-    if (leftToDo) result.obstacles.push(leftToDo)
+    const result = await deliverInPasses(run, folder, options, revoked)
     known.set(folder.user, { ...result, failures: [...(before?.failures ?? []), ...result.failures] })
   }
   // The second call puts this behind all other last steps.

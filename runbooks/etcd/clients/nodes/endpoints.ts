@@ -86,6 +86,16 @@ const formerEndpoints = (node: Host, folder: ClientFolder): Endpoint[] =>
 
 const keyOf = ({ host, port }: Endpoint) => `${host} ${port}`
 
+/** Whether each of these endpoints is a host of this cluster, or was one. An unknown proxy is not. */
+export const areOrWereOwn = async (node: Host, folder: ClientFolder, entries: string[]): Promise<boolean> => {
+  const { lists } = await inspect(node.cluster)
+  const listed = lists.flatMap(({ members }) => members.flatMap(({ clientUrls }) => clientUrls))
+  const known = [...parseEndpoints(node, listed), ...formerEndpoints(node, folder)].map(keyOf)
+  return entries.every(
+    entry => areOwn(node, [entry]) || parseEndpoints(node, [entry]).some(one => known.includes(keyOf(one))),
+  )
+}
+
 /**
  * The node uses an etcd that is not this cluster, as in a drill with a copy of the inventory.
  * With this cluster's endpoints, a client would lose its keys, and Patroni would start a second primary.

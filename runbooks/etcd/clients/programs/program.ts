@@ -27,8 +27,8 @@ export type Program = {
   layout?: LayoutOf
   /** It connects to one member at a time. So its connections do not show its endpoints. */
   hasOneConnection?: true
-  /** Asks about a change that a delivery must not make unasked. */
-  beforeDelivery?: (run: Run, nodes: NodeState[]) => Promise<void>
+  /** Asks about the files with `changesEndpoints`. Returns whether there are any, and the operator has agreed. */
+  askToEdit?: (run: Run, nodes: NodeState[]) => Promise<boolean>
   /** Its work outside of the nodes' files. Returns what is left to do. */
   afterDelivery?: (run: Run, nodes: NodeState[]) => Promise<Problem | undefined>
   /** Its name, if it is never idle. Without a connection, it is restarting, and its endpoints are unknown. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { addPod, KUBELET, MANIFEST, type PodMachine } from '../../simulation/kubelet.ts'
-import { rejectNewFiles, writeFile } from '../../simulation/nodes.ts'
+import { type ClientMachine, rejectNewFiles, writeFile } from '../../simulation/nodes.ts'
 import { ACCESS, ADDRESSES, type NodeName, newSite, SETTINGS, type Site, SWAP } from './fixture.ts'
 
 const NODES = ['app1', 'app2'] as const
@@ -35,11 +35,12 @@ const withPods = async (edit?: (manifest: string) => string) => {
   return site
 }
 
-const podOn = (s: Site, name: NodeName) => (s.on(name) as PodMachine).pod
+const podOn = (s: Site, name: NodeName) => (s.on(name) as ClientMachine as PodMachine).pod
 const restarted = (s: Site) => s.actions(/^\S+(?=: stop_program)/)
 const hasCertificate = (s: Site, name: NodeName, path = CERTIFICATE) =>
   s.textOn(name, path) === s.inFolder('production', 'production.crt')
 const renew = (s: Site) => rmSync(s.local('access/production/production.crt'))
+const withoutMember = (manifest: string) => manifest.replace(`,${OLD}`, '')
 const atKubespraysPaths = (manifest: string) =>
   manifest
     .replace(/(?<=--etcd-\w+file=)\/etc\/kubernetes\/pki(\/etcd)?/g, '/etc/ssl/etcd/ssl')
@@ -77,10 +78,28 @@ describe('A static pod', () => {
     assert.deepEqual(restarted(s), [])
   })
 
-  test('with a copy of its manifest is reported', async () => {
-    const s = await withPods()
+  test('with a copy of its manifest gets its certificates, but no edit', async () => {
+    const s = await withPods(withoutMember)
     writeFile(s.on('app1'), `${MANIFEST}.bak`, s.textOn('app1', MANIFEST)!)
+    renew(s)
+    assert.match((await s.fails(ACCESS)).text, /move \S+\.bak out of the kubelet's directory/)
+    assert.deepEqual([hasCertificate(s, 'app1'), restarted(s)], [true, [ADDRESSES.app2]])
+    writeFile(s.on('app1'), `${MANIFEST}.bak`, atKubespraysPaths(s.textOn('app1', MANIFEST)!))
     assert.match((await s.fails(ACCESS)).text, /the kubelet starts each of .*\.bak/)
+  })
+
+  test('that is the last one gets a new certificate, although its edit must wait', async () => {
+    const s = await withPods(withoutMember)
+    s.turnOff('app2')
+    s.revoke('production')
+    assert.match((await s.fails(ACCESS)).text, /app1 has the last kube-apiserver that is ready/)
+    assert.deepEqual([hasCertificate(s, 'app1'), restarted(s)], [true, []])
+  })
+
+  test('keeps a load balancer that the inventory does not know', async () => {
+    const s = await withPods(manifest => manifest.replace(OLD, 'https://lb.example.com:2379'))
+    assert.match((await s.fails(ACCESS)).text, /app1 needs other flags/)
+    assert.deepEqual(restarted(s), [])
   })
 
   test('with --etcd-servers-overrides is refused before any change, unless they name this cluster', async () => {
@@ -92,6 +111,11 @@ describe('A static pod', () => {
     assert.doesNotMatch(s.w.log.join('\n'), /^10\.0\.0\.4/m)
     s = await withPods(overrides(OLD))
     assert.equal(await s.run(ACCESS), 0)
+    assert.match(
+      (await s.fails('11-members', SWAP)).text,
+      /overrides of kube-apiserver on app1 has a former member/,
+    )
+    assert.ok(podOn(s, 'app1').started!.includes(NEW))
   })
 })
 
@@ -149,6 +173,7 @@ describe('A new member', () => {
     rejectNewFiles(s.on('app1'))
     assert.match((await s.fails('11-members', SWAP)).text, /app1 is rolled back and healthy; app2 unchanged/)
     for (const name of NODES) assert.equal(podOn(s, name).started, manifest)
+    assert.ok(podOn(s, 'app1').configuration!.includes(OLD))
   })
 
   test('names the variable of kubespray', async () => {
@@ -175,6 +200,16 @@ describe('The ConfigMap kubeadm-config', () => {
     assert.ok(!(await kinds(s)).includes('fail kubeadm-outdated'))
   })
 
+  test('gets its httpEndpoints too, and an old etcd-servers in extraArgs is reported', async () => {
+    const s = await withPods()
+    const pod = podOn(s, 'app1')
+    pod.configuration = pod
+      .configuration!.replace('    keyFile', `    httpEndpoints: [${NEW}]\n$&`)
+      .replace('apiServer: {}', `apiServer: { extraArgs: [{ name: etcd-servers, value: "${OLD}" }] }`)
+    assert.match((await s.fails(ACCESS)).text, /remove any etcd-servers from extraArgs/)
+    assert.ok(!pod.configuration!.includes(NEW))
+  })
+
   test('is corrected after a restore', async () => {
     const s = await withPods()
     await s.backUp()
@@ -196,10 +231,10 @@ describe('The ConfigMap kubeadm-config', () => {
 })
 
 test('A nightly job delivers the certificates, and keeps a manifest that needs an answer', async () => {
-  const s = await withPods(manifest => manifest.replace(`,${OLD}`, ''))
+  const s = await withPods(withoutMember)
   renew(s)
   s.w.closeTerminal()
-  assert.match((await s.fails('05-pki')).text, /app1 needs other flags.*add --yes/s)
+  assert.match((await s.fails('05-pki')).text, /app1 needs other flags.*With --yes/s)
   assert.deepEqual([hasCertificate(s, 'app1'), restarted(s)], [true, []])
   await s.run('05-pki --yes')
   assert.deepEqual(restarted(s), [ADDRESSES.app1, ADDRESSES.app2])

@@ -39,7 +39,7 @@ export const kubernetes: Program = {
   },
   wrongClients: secondKubernetes,
   layout,
-  beforeDelivery: askToEditManifests,
+  askToEdit: askToEditManifests,
   afterDelivery: updateConfigMap,
   alwaysConnected: 'kube-apiserver',
   find: async member => {

@@ -32,7 +32,7 @@ const TIMEOUT = 90
 /** A run without a terminal and without --yes keeps the manifests, and delivers the other files. */
 export async function askToEditManifests({ cluster, agree, report }: Run, nodes: NodeState[]) {
   const due = nodes.filter(({ delivery }) => delivery?.files.some(file => file.changesEndpoints))
-  if (!due.length) return
+  if (!due.length) return false
   const ofKubespray = due.filter(({ delivery }) => delivery!.files[0]!.path.startsWith(KUBESPRAY_DIRECTORY))
   await report(
     ofKubespray[0] &&
@@ -50,6 +50,7 @@ export async function askToEditManifests({ cluster, agree, report }: Run, nodes:
     () => true,
     error => (error.exit === EXIT.usage ? false : Promise.reject(error)),
   )
+  return cluster.editsEndpoints === true
 }
 
 /** The start of a request from this node. Undefined unless kubeadm has written its pod. */
@@ -59,6 +60,12 @@ async function requestFrom(node: Host) {
   const isOfKubeadm = Object.keys(annotations).some(name => name.startsWith('kubeadm.kubernetes.io/'))
   return isOfKubeadm ? [`${bracket(address)}:${port}`, CONFIG_MAP] : undefined
 }
+
+/** This flag overrides the endpoints. Before v1beta4, `extraArgs` is a map. */
+const extraServers = (extraArgs: unknown): unknown =>
+  Array.isArray(extraArgs)
+    ? extraArgs.findLast(one => one?.name === 'etcd-servers')?.value
+    : asValues(extraArgs)?.['etcd-servers']
 
 type ConfigMap = { metadata: { resourceVersion: string }; data: { ClusterConfiguration: string } }
 
@@ -74,9 +81,22 @@ async function readConfigMap(nodes: NodeState[]) {
     const { metadata, data } = attempt((): ConfigMap => JSON.parse(answer.replace(/\n200$/, ''))) ?? {}
     const [text, version] = [data?.ClusterConfiguration, metadata?.resourceVersion]
     if (typeof text !== 'string') continue
-    const external = asValues(asValues(parseYaml(text)?.['etcd'])?.['external'])
-    const isRight = areRight(state.node, state.folder, entriesIn(external?.['endpoints']))
-    return { ...state, request, text, version, isRight, isExternal: external !== undefined }
+    const { etcd, apiServer } = parseYaml(text) ?? {}
+    const external = asValues(asValues(etcd)?.['external'])
+    // Newer releases of kubeadm copy the endpoints into httpEndpoints, for their own checks.
+    const keys = ['endpoints', ...(external?.['httpEndpoints'] ? ['httpEndpoints'] : [])]
+    const isCurrent = (value: unknown) => areRight(state.node, state.folder, entriesIn(value))
+    const override = extraServers(asValues(apiServer)?.['extraArgs'])
+    const hasOldOverride = override !== undefined && !isCurrent(override)
+    const wrong = keys.filter(key => !isCurrent(external?.[key]))
+    return {
+      ...state,
+      request,
+      text,
+      version,
+      isRight: !wrong.length && !hasOldOverride,
+      editable: external ? wrong : [],
+    }
   }
   return unread && { ...unread, isRight: false, text: undefined }
 }
@@ -93,8 +113,9 @@ export async function outdatedConfigMap(nodes: NodeState[]): Promise<Problem | u
     kind: 'kubeadm-outdated',
     because: 'the next kubeadm upgrade or join writes its endpoints into the manifest',
     next: [
-      found.text === undefined && 'a node needs a ready kube-apiserver, and /etc/kubernetes/admin.conf.',
-      "In that ConfigMap, replace the section etcd with that of the folder's kubeadm.yaml. Keep your paths:",
+      found.text === undefined &&
+        'a node needs a ready kube-apiserver, and a valid super-admin.conf in /etc/kubernetes, or else a valid admin.conf.',
+      "In that ConfigMap, replace the section etcd with that of the folder's kubeadm.yaml. Keep your paths, and remove any etcd-servers from extraArgs:",
       command('kubectl -n kube-system edit configmap kubeadm-config'),
     ],
   })
@@ -110,12 +131,12 @@ export async function updateConfigMap(run: Run, nodes: NodeState[]): Promise<Pro
   if (hasChanged() && !cluster.isPlan() && nodes.some(({ delivery }) => delivery && !delivery.isDown))
     await waitFor(cluster, isUnread, TIMEOUT)
   const found = await readConfigMap(nodes)
-  if (found?.text === undefined || found.isRight || !found.isExternal) return outdatedConfigMap(nodes)
+  if (found?.text === undefined || !found.editable.length) return outdatedConfigMap(nodes)
 
   const { node, folder, request, text, version } = found
   const servers = serversInFolder(node, folder)
   const document = yaml().parseDocument(text)
-  document.setIn(['etcd', 'external', 'endpoints'], document.createNode(servers))
+  for (const key of found.editable) document.setIn(['etcd', 'external', key], document.createNode(servers))
   const patch = JSON.stringify({
     metadata: { resourceVersion: version },
     data: { ClusterConfiguration: document.toString({ indentSeq: false, lineWidth: 0 }) },

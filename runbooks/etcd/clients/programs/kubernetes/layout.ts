@@ -3,10 +3,10 @@ import { firstFailure, paste, refused, stopIf } from '../../../../../lib/errors/
 import type { Host } from '../../../../../lib/steps/host.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { waitFor } from '../../../../../lib/steps/wait.ts'
-import { linesOf, names } from '../../../../../lib/util/text.ts'
+import { linesOf, listed, names } from '../../../../../lib/util/text.ts'
 import type { ClientFolder } from '../../access.ts'
 import { inDirectory, type Places, tlsFiles } from '../../installed-files.ts'
-import { areCurrent, areOwn } from '../../nodes/endpoints.ts'
+import { areCurrent, areOrWereOwn, areOwn } from '../../nodes/endpoints.ts'
 import { folderFiles, folderText, otherUse, requireNoOtherUse } from '../../nodes/files.ts'
 import type { Layout, LayoutOf, NodeFile, NodeState } from '../../nodes/layout.ts'
 import { unknownLayout } from '../../nodes/processes.ts'
@@ -51,15 +51,22 @@ async function filesInFlags(node: Host, folder: ClientFolder, apiserver: Apiserv
 }
 
 /** `obstacle`: why the run cannot replace the files in its flags. */
-function wrongFlags(node: Host, folder: ClientFolder, hasWrongServers: boolean, obstacle?: string) {
+function wrongFlags(
+  node: Host,
+  folder: ClientFolder,
+  hasWrongServers: boolean,
+  obstacle?: string,
+  pod?: Pod,
+) {
   const wrong = [...(hasWrongServers ? ['etcd-servers'] : []), ...(obstacle ? FILE_FLAGS : [])]
   if (!wrong.length) return
   return refused(`${NAME} on ${node.name} needs other flags`, {
     because: obstacle ?? 'its --etcd-servers has neither the current members nor the load balancers',
     next: [
-      !obstacle &&
-        node.cluster.editsEndpoints === false &&
-        'for a static pod, add --yes, and the run edits its manifest. Otherwise:',
+      pod?.copies[0] && `move ${listed(pod.copies)} out of the kubelet's directory.`,
+      pod &&
+        !obstacle &&
+        'With --yes, a run edits a manifest that has only members as its endpoints. Otherwise:',
       'set these flags, on one node at a time, and restart it. Keep --etcd-prefix and all other flags:',
       flagsInFolder(node, folder)
         .filter(line => wrong.some(name => line.startsWith(`--${name}=`)))
@@ -120,6 +127,11 @@ const otherOverrides = (node: Host) =>
     next: 'move those resources into this cluster, and remove that flag. Or remove the key nodes, and give both clusters the same CA',
   })
 
+const oldOverrides = (node: Host, folder: ClientFolder) =>
+  refused(`--etcd-servers-overrides of ${NAME} on ${node.name} has a former member`, {
+    next: ['give that flag these endpoints, or remove it:', paste(serversInFolder(node, folder).join(';'))],
+  })
+
 const restartUnit = (unit: string) => sh`
   systemctl reset-failed ${unit} 2>/dev/null || :
   systemctl restart ${unit} --no-block
@@ -155,7 +167,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   const apiserver = await findApiserver(node)
   if (!apiserver) return withoutApiserver(node, folder)
   const { process, pod, servers, overrides } = apiserver
-  if (!areOwn(node, overrides)) throw otherOverrides(node)
+  if (!(await areOrWereOwn(node, folder, overrides))) throw otherOverrides(node)
 
   const readyz = readyzOf(apiserver)
   const [{ paths, obstacle }, status] = await Promise.all([
@@ -172,12 +184,14 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     ? folderFiles(node, folder, inFlags, owner)
     : atPlaces(node, folder, PLACES, apiserver))
   const edited =
-    pod && paths && node.cluster.editsEndpoints !== false
+    pod && paths && node.cluster.editsEndpoints !== false && (await areOrWereOwn(node, folder, servers))
       ? await editedManifest(node, folder, pod)
       : undefined
   const hasWrongServers = !areRight(node, folder, servers)
   const manifest = hasWrongServers ? edited : undefined
-  const leftToDo = wrongFlags(node, folder, hasWrongServers && !manifest, obstacle)
+  const leftToDo =
+    wrongFlags(node, folder, hasWrongServers && !manifest, obstacle, pod) ??
+    (areOwn(node, overrides) ? undefined : oldOverrides(node, folder))
   const isDown = status !== '200'
   // After a restore on new addresses, no file can make it ready. The operator restarts it with the new flags.
   const isCutOff = isDown && leftToDo && !isResumed

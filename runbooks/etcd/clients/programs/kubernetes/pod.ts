@@ -18,6 +18,8 @@ export type Pod = {
   manifest: SettingsFile
   command: string[]
   mounts: { inPod: string; onNode: string }[]
+  /** Further manifests, such as a backup. The kubelet may start any of them, so an edit could have no effect. */
+  copies: string[]
   /** Whether the kubelet runs, and so starts the pod again. */
   isSupervised: boolean
 }
@@ -35,11 +37,13 @@ const containerIn = ({ spec }: Values) =>
 /** A stopped kubelet shows no flags. kubeadm and kubespray use the default. */
 async function manifestDirectory(node: Host, kubelet?: { command: string[] }) {
   const { 'pod-manifest-path': flag, config } = readFlags(kubelet?.command ?? [])
-  const ofFile = !flag && config && (await readSettings(node, config, parseYaml)).values['staticPodPath']
+  // Before `kubeadm init`, the kubelet keeps starting without that file.
+  const hasFile = !flag && isPath(config) && (await node.file(config))
+  const ofFile = hasFile && (await readSettings(node, config, parseYaml)).values['staticPodPath']
   return [flag, ofFile].find(isPath) ?? '/etc/kubernetes/manifests'
 }
 
-/** Undefined if the node has no manifest for kube-apiserver. @throws Problem if it has several */
+/** Undefined if the node has no manifest for kube-apiserver. @throws Problem if several name different files */
 export async function findPod(node: Host): Promise<Pod | undefined> {
   const [kubelet] = await findPrograms(node, 'kubelet')
   const directory = await manifestDirectory(node, kubelet)
@@ -47,7 +51,9 @@ export async function findPod(node: Host): Promise<Pod | undefined> {
   const files = await Promise.all(paths.map(path => readSettings(node, path, parseYaml)))
   const [manifest, ...others] = files.filter(({ values }) => containerIn(values))
   if (!manifest) return
-  if (others.length)
+  const filesOf = ({ values }: SettingsFile) =>
+    String(commandOf(containerIn(values)!).filter(word => /^--etcd-\w+file/.test(word)))
+  if (others.some(copy => filesOf(copy) !== filesOf(manifest)))
     throw unknownLayout(`the kubelet starts each of ${listed([manifest, ...others].map(({ path }) => path))}`)
 
   const container = containerIn(manifest.values)!
@@ -56,7 +62,13 @@ export async function findPod(node: Host): Promise<Pod | undefined> {
     const onNode = asValues(volumes.find(volume => volume['name'] === name)?.['hostPath'])?.['path']
     return isPath(inPod) && isPath(onNode) && !subPath ? { inPod, onNode } : []
   })
-  return { manifest, command: commandOf(container), mounts, isSupervised: kubelet !== undefined }
+  return {
+    manifest,
+    command: commandOf(container),
+    mounts,
+    copies: others.map(({ path }) => path),
+    isSupervised: kubelet !== undefined,
+  }
 }
 
 /** The file of the node that the pod sees at `path`. Undefined unless the pod mounts its directory: it would keep a replaced file. */
@@ -71,10 +83,10 @@ export async function fileOfPod(node: Host, { mounts }: Pod, path?: string): Pro
   return file && directory && isInDirectory(dirname(file), directory) ? file : undefined
 }
 
-/** The text of the manifest with this --etcd-servers, and no other change. Undefined if the flag is not one word. */
-export function withServers({ manifest, command }: Pod, servers: string[]): string | undefined {
+/** The text of the manifest with this --etcd-servers, and no other change. Undefined if the flag is not one word, or the manifest has copies. */
+export function withServers({ manifest, command, copies }: Pod, servers: string[]): string | undefined {
   const [old, second] = command.filter(word => /^--etcd-servers(=|$)/.test(word))
-  if (!old?.includes('=') || second) return
+  if (!old?.includes('=') || second || copies.length) return
   const flag = `--etcd-servers=${servers.join(',')}`
   const wanted = JSON.parse(JSON.stringify(manifest.values), (_, value) => (value === old ? flag : value))
   // A comment can have the same words. So each place is tried, until only the flag differs.
