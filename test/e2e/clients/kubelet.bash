@@ -102,6 +102,7 @@ start_writer() {
   stop_clients
   rm "$CLIENTS/stop"
   : >"$CLIENTS/outages"
+  # shellcheck disable=SC2016 # expands in the new shell
   flock -s "$CLIENTS/running" bash -c '. "$0" && keep_creating' "${BASH_SOURCE[0]}" >"$CLIENTS/log" 2>&1 </dev/null 3>&- &
 }
 
