@@ -24,7 +24,7 @@ mkdir -p /etc/containerd /etc/kubernetes/manifests /var/lib/kubelet /etc/kubelet
 cat >/etc/containerd/config.toml <<END
 version = 2
 [plugins."io.containerd.grpc.v1.cri"]
-  sandbox_image = "registry.k8s.io/pause:lab"
+  sandbox_image = "images.example.com/pause:lab"
   disable_apparmor = true
   disable_cgroup = true
   disable_hugetlb_controller = true
@@ -93,7 +93,7 @@ END
 ldconfig
 systemctl daemon-reload
 systemctl start containerd
-import_image registry.k8s.io/pause:lab /bin/sleep /pause infinity
-import_image "registry.k8s.io/kube-apiserver:$1" /root/kube-apiserver /usr/local/bin/kube-apiserver
+import_image images.example.com/pause:lab /bin/sleep /pause infinity
+import_image "images.example.com/kube-apiserver:$1" /root/kube-apiserver /usr/local/bin/kube-apiserver
 rm /root/kube-apiserver
 systemctl start kubelet

@@ -45,6 +45,7 @@ kubeadm_settings() {
   sed "$paths" $FOLDER/kubeadm.yaml
   cat <<END
 kubernetesVersion: v$KUBERNETES_VERSION
+imageRepository: images.example.com
 controlPlaneEndpoint: $NET.101:6443
 ---
 apiVersion: kubeadm.k8s.io/v1beta4
