@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 // Starts zx, and compiles a TypeScript file.
 // Lists the runbooks if the script is missing. Refuses options before a TypeScript file.
-// An old Node must reach the version check. So this file has an extension, and bin/zx is a link to it. npm packs no links.
-const { existsSync, readFileSync, statSync } = await import('node:fs')
+// An old Node must reach the version check. So this file has an extension, and the two commands are links to it. npm packs no links.
+const { existsSync, readFileSync } = await import('node:fs')
 const { relative } = await import('node:path')
 const { MODULE_FOLDERS, PROJECT, ROOT: root } = await import('./locations.js')
 
@@ -24,6 +24,7 @@ for (const [name, version] of Object.entries(dependencies)) {
 }
 
 const { argv, main } = await import('zx/cli')
+const { scriptOf } = await import('./scripts.js')
 
 const words = process.argv.slice(2)
 if (argv.version && !argv.help && words.length === 1) {
@@ -37,9 +38,6 @@ const runInstead = (name, argument) => {
   argv._ = [`${root}runbooks/etcd/launcher/${name}.ts`, '--', argument]
 }
 
-const isMissing = path =>
-  path !== '-' && !/^\w+:/.test(path) && (statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? true)
-
 /** An error before the run starts: from esbuild, from a question, or from the top level of the script. */
 const describe = error => {
   if (error?.errors?.[0]?.location)
@@ -52,19 +50,19 @@ const describe = error => {
 }
 
 try {
-  let [given] = argv._.map(String)
-  // Printed commands name runbooks/NAME.ts, and must work in any directory.
-  if (/^runbooks\/[\w-]+\.ts$/.test(given) && isMissing(given) && !isMissing(root + given))
-    given = argv._[0] = process.argv[process.argv.indexOf(given)] = root + given
+  const [given] = argv._.map(String)
+  const found = given && scriptOf(given)
+  if (found && !argv.eval && words[0] === given) argv._[0] = process.argv[2] = found
   // zx may have taken the script for the value of an option, as in `zx --dry-run runbooks/all.ts`.
   const named = words.find(word => /^[^-].*\.[mc]?[jt]s$/.test(word))
   if (/^-./.test(words[0]) && named?.endsWith('.ts')) runInstead('refuse-options', named)
+  else if (/^-./.test(words[0]) && found && found !== given && !argv.eval) runInstead('refuse-options', given)
   else if (argv.help) runInstead('list-runbooks', '')
   else {
     // A script may also come from standard input.
     if (!given && !argv.repl && !argv.version && !process.stdin.isTTY)
       argv.eval ||= (await (await import('zx')).stdin()).trim()
-    if (argv.version || (!argv.repl && !argv.eval && (!given || isMissing(given))))
+    if (argv.version || (!argv.repl && !argv.eval && !found))
       runInstead('list-runbooks', given && !argv.version ? given : words.join(' '))
   }
   const [script] = argv._

@@ -17,6 +17,6 @@ export const scriptPosition = (): number => indexOf(mainScript()) - 2
 /** The command-line arguments after the name of this script. */
 export const wordsAfter = (url: string): string[] => process.argv.slice(indexOf(fileOf(url)) + 1)
 
-/** Whether `npx zx` or `npm exec zx` has started this process. */
+/** Whether npx or `npm exec` has started this process, as `zx` or as `etcd-runbooks`. */
 export const isNpx = (env = process.env): boolean =>
-  env.npm_command === 'exec' && /^\W?zx\b/.test(env.npm_lifecycle_script ?? '')
+  env.npm_command === 'exec' && /^\W?(zx|etcd-runbooks)\b/.test(env.npm_lifecycle_script ?? '')

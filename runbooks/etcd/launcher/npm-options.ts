@@ -22,10 +22,17 @@ const loggedCommands = (): string[] => {
 /** The options of npm's own command line. Its variables can also come from an .npmrc, where yes=false is usual. */
 const typedOptions = ({ name }: Runbook): string[] => {
   const { npm_config_yes: yes, npm_lifecycle_script: script = '', npm_lifecycle_event: event } = process.env
-  if (!(isNpx() || script.endsWith('zx') || script.includes(`${name}.ts`))) return []
+  const startsRunbook = new RegExp(`(zx|etcd-runbooks)($|\\S* ${RegExp.escape(name)}\\b)`).test(script)
+  if (!(isNpx() || startsRunbook || script.includes(`${name}.ts`))) return []
   const lines = loggedCommands()
-  const words = event === 'npx' ? [`${name}.ts`, '"zx"'] : [`"${event}"`]
-  const [own] = words.flatMap(word => lines.filter(line => line.includes(word)))
+  const words =
+    event === 'npx'
+      ? [
+          [`${name}.ts`, `"${name}"`],
+          ['"zx"', '"etcd-runbooks"'],
+        ]
+      : [[`"${event}"`]]
+  const [own] = words.flatMap(forms => lines.filter(line => forms.some(form => line.includes(form))))
   if (!own) return yes === '' ? ['no-yes'] : []
   return own.split('"--"')[0]!.match(/(?<="--)[\w-]+/g) ?? []
 }
@@ -61,6 +68,6 @@ export const refuseOptionsOfNpm = (runbook: Runbook, options: Options<string>): 
   const descriptor = Math.max(options.sudoPasswordFd ?? 0, options.pkiPassphraseFd ?? 0)
   if (isNpx() && descriptor > 2)
     throw usage(`npx does not pass file descriptor ${descriptor} to the runbook`, {
-      next: [`replace “npx zx” in your command with:`, command`${zxPath()}`],
+      next: ['replace npx and the word after it with:', command`${zxPath()}`],
     })
 }

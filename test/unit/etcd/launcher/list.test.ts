@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { version } from '../../../../runbooks/etcd/launcher/help.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const cwd = fileURLToPath(new URL('../../../../', import.meta.url))
 const zx = (words: string[], input = '', PATH = `${cwd}bin:${process.env.PATH}`) => {
@@ -54,3 +55,24 @@ test('custom scripts run from standard input and from arguments', () => {
 
 test('the list ends quietly if its reader closes the pipe', () =>
   assert.equal(spawnSync('bin/zx --help | true', { cwd, shell: true, encoding: 'utf8' }).stderr, ''))
+
+test('a name starts its runbook, and never a file or a directory with that name', () => {
+  const here = temporaryFolder()
+  for (const name of ['status', 'backup', 'deploy'])
+    writeFileSync(join(here, name), 'console.log("the file")')
+  for (const name of ['04-cluster', 'runbooks']) mkdirSync(join(here, name))
+  for (const name of ['status', 'mine'])
+    writeFileSync(join(here, `runbooks/${name}.ts`), 'console.log("mine")')
+  for (const [line, expected] of [
+    ['etcd-runbooks status --help', /^Usage: \S+\/bin\/etcd-runbooks status /],
+    ['zx.js 04-cluster --help', /^Usage: \S+ runbooks\/04-cluster\.ts /],
+    ['etcd-runbooks mine', /^mine\n$/],
+    ['zx backup', /^There is no script backup .*\n.*08-backup\.ts\n/],
+    ['etcd-runbooks deploy', /^There is no script deploy /],
+    ['zx deploy', /^the file\n$/],
+  ] as const) {
+    const [program, ...words] = line.split(' ')
+    const { stdout, stderr } = spawnSync(`${cwd}bin/${program}`, words, { cwd: here, encoding: 'utf8' })
+    assert.match(stdout + stderr, expected)
+  }
+})
