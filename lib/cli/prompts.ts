@@ -49,6 +49,9 @@ const line = (
     })
   })
 
+/** The `kind` of a typed no. */
+export const DECLINED = 'declined'
+
 /** Several clusters can run at the same time, so questions wait in a queue. */
 const inTurn = limiter(1)
 
@@ -98,7 +101,8 @@ export const prompter = (
     agree: async (question: string, withoutTerminal = 'use --yes'): Promise<void> => {
       if (yes) return
       const answer = await ask(`${question} [y/N] `, withoutTerminal)
-      if (!/^y(es)?$/i.test(answer ?? '')) throw interrupted('Stopped: the answer was no.')
+      if (!/^y(es)?$/i.test(answer ?? ''))
+        throw interrupted('Stopped: the answer was no.', answer === undefined ? {} : { kind: DECLINED })
     },
     /** For --confirm: asks before a step. @throws Problem exit 130 to quit */
     before: async (title: string): Promise<void> => {

@@ -65,3 +65,11 @@ program_sockets() { # PORT: prints the local address of each connection from thi
         [ ! -d "/proc/$pid" ] || printf '%s\n' "$socket"
     done
 }
+
+has_keys() { # PREFIX...: prints `yes` or `no`
+  for prefix; do
+    key=$(etcdctl get --keys-only --limit=1 --prefix -- "$prefix") || return
+    [ -z "$key" ] || { echo yes && return; }
+  done
+  echo no
+}

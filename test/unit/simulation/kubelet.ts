@@ -13,6 +13,7 @@ export type PodMachine = ClientMachine & {
     started?: string
     /** Each node shows the same ConfigMap, so only the first node has one. */
     configuration?: string
+    refusal?: string
   }
 }
 
@@ -32,7 +33,7 @@ export const podOutput = (machine: Machine, script: string): string | undefined 
   const m = machine as PodMachine
   if (script.startsWith('manifests_with_etcd'))
     return [...m.files.keys()].filter(path => /^\/etc\/kubernetes\/manifests\/[^.]/.test(path)).join('\n')
-  if (script === 'has_kubernetes') return m.programs ? '' : undefined
+  if (script.startsWith('has_kubernetes')) return m.programs ? '' : undefined
   if (!m.pod) return
   const { started, configuration } = m.pod
   if (script.startsWith('describe_programs kube-apiserver'))
@@ -48,6 +49,8 @@ export const POD_FUNCTIONS: ShellFunctions = {
     ;(m as PodMachine).pod.started = isActive(m, KUBELET) ? m.files.get(MANIFEST)!.text : undefined
   },
   patch_kubernetes: (m, _, __, patch) => {
-    ;(m as PodMachine).pod.configuration = JSON.parse(patch).data.ClusterConfiguration
+    const { pod } = m as PodMachine
+    if (!pod.refusal) pod.configuration = JSON.parse(patch).data.ClusterConfiguration
+    return pod.refusal
   },
 }

@@ -218,7 +218,7 @@ export const undelivered = (cluster: Cluster): Problem | undefined => {
   const failures = all.flatMap(one => one.failures)
   const states = [...new Set(failures.flatMap(({ details }) => details.state ?? []))].join('; ')
   return ofAllNodes(
-    [...failures, ...all.flatMap(one => one.obstacles)],
+    [...failures, ...all.flatMap(one => one.obstacles.filter(({ level }) => level === 'fail'))],
     states || 'the work on etcd and on the other nodes is done',
   )
 }
@@ -237,7 +237,13 @@ export const isBroken = ({ node, folder, delivery }: NodeState): boolean =>
       (delivery?.isDown && !delivery.changes.length),
   )
 
-const failIfUndelivered = ({ cluster }: Run) => stopIf(undelivered(cluster))
+async function reportUndelivered({ cluster, report }: Run) {
+  for (const { obstacles } of results.get(cluster.facts)!.values()) {
+    const notStarted = ofAllNodes(obstacles.filter(({ level }) => level === 'warn'))
+    await report(notStarted && warning(notStarted.message, notStarted.details))
+  }
+  await stopIf(undelivered(cluster))
+}
 
 /** Only for credentials.ts. A problem ends at most the delivery of its client, and fails the run after all other work. */
 export async function deliver(run: Run, folders: ClientFolder[], options: Options = {}): Promise<void> {
@@ -253,5 +259,5 @@ export async function deliver(run: Run, folders: ClientFolder[], options: Option
     known.set(folder.user, { ...result, failures: [...(before?.failures ?? []), ...result.failures] })
   }
   // The second call puts this behind all other last steps.
-  atEnd(() => atEnd(failIfUndelivered))
+  atEnd(() => atEnd(reportUndelivered))
 }

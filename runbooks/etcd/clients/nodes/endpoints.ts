@@ -7,8 +7,8 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { linesOf } from '../../../../lib/util/text.ts'
 import { hostIn } from '../../cluster/member-list.ts'
-import { inspect } from '../../cluster/state.ts'
-import type { HostSpec } from '../../inventory/cluster.ts'
+import { type ClusterState, inspect } from '../../cluster/state.ts'
+import type { ClusterSpec, HostSpec } from '../../inventory/cluster.ts'
 import type { ClientFolder } from '../access.ts'
 
 // Which hosts the endpoints on a node lead to.
@@ -32,33 +32,33 @@ export const parseEndpoints = (node: Host, entries: string[]): Endpoint[] =>
 export const namesOf = ({ address, addresses, name, hostname }: HostSpec): string[] =>
   [address, ...addresses, name, hostname ?? []].flat()
 
-/** Whether these endpoints use TLS, and are all members. `orFewer`: or the load balancers, or the member on this node. */
-export const areCurrent = (node: Host, entries: string[], orFewer = false): boolean => {
-  const { members, loadBalancers, virtualAddress, etcd, haproxy } = node.cluster
-  const endpoints = parseEndpoints(node, entries)
-  const ofMembers = members.map(member => namesOf(member).map(name => `${name} ${etcd.clientPort}`))
-  const ofBalancers = (orFewer ? [...loadBalancers.flatMap(namesOf), virtualAddress?.address] : []).map(
+const keyOf = ({ host, port }: Endpoint) => `${host} ${port}`
+
+/** The keys of the endpoints of each member, and those of all load balancers. */
+const ownKeys = ({ members, loadBalancers, virtualAddress, etcd, haproxy }: ClusterSpec) => ({
+  ofMembers: members.map(member => namesOf(member).map(name => `${name} ${etcd.clientPort}`)),
+  ofBalancers: [...loadBalancers.flatMap(namesOf), virtualAddress?.address].map(
     name => `${name} ${haproxy.port}`,
-  )
-  const used = endpoints.map(({ host, port }) => `${host} ${port}`)
-  if (!used.length || used.length < entries.length || entries.some(one => one.includes('http://')))
-    return false
-  if (!used.every(one => ofMembers.flat().includes(one) || ofBalancers.includes(one))) return false
-  return (
-    used.some(one => ofBalancers.includes(one)) ||
-    ofMembers.every(names => names.some(name => used.includes(name))) ||
-    (orFewer && endpoints.every(({ host }) => host === node.address))
-  )
-}
+  ),
+})
 
 /** Whether each of these endpoints is a host of this cluster, or its virtual IP. */
 export const areOwn = (node: Host, entries: string[]): boolean => {
-  const { members, loadBalancers, virtualAddress, etcd, haproxy } = node.cluster
-  const own = [
-    ...members.flatMap(namesOf).map(name => `${name} ${etcd.clientPort}`),
-    ...[...loadBalancers.flatMap(namesOf), virtualAddress?.address].map(name => `${name} ${haproxy.port}`),
-  ]
+  const own = Object.values(ownKeys(node.cluster)).flat(2)
   return entries.every(entry => parseEndpoints(node, [entry]).some(one => own.includes(keyOf(one))))
+}
+
+/** Whether these endpoints use TLS, and are all members. `orFewer`: or the load balancers, or the member on this node. */
+export const areCurrent = (node: Host, entries: string[], orFewer = false): boolean => {
+  if (!entries.length || !areOwn(node, entries) || entries.some(one => one.includes('http://'))) return false
+  const { ofMembers, ofBalancers } = ownKeys(node.cluster)
+  const endpoints = parseEndpoints(node, entries)
+  const used = endpoints.map(keyOf)
+  if (used.some(one => ofBalancers.includes(one))) return orFewer
+  return (
+    ofMembers.every(names => names.some(name => used.includes(name))) ||
+    (orFewer && endpoints.every(({ host }) => host === node.address))
+  )
 }
 
 /** The entries of a setting, which can be a list or a text with commas. */
@@ -84,13 +84,18 @@ const formerEndpoints = (node: Host, folder: ClientFolder): Endpoint[] =>
     .flatMap(path => ['README.md', 'etcdctl.env'].map(name => textOf(join(path, name)) ?? ''))
     .flatMap(text => parseEndpoints(node, text.match(/https:\/\/[\w.:[\]-]+/g) ?? []))
 
-const keyOf = ({ host, port }: Endpoint) => `${host} ${port}`
+/** The member list also has the old members of a move. */
+const listedEndpoints = (node: Host, { lists }: ClusterState) =>
+  parseEndpoints(
+    node,
+    lists.flatMap(({ members }) => members.flatMap(one => one.clientUrls)),
+  )
 
 /** Whether each of these endpoints is a host of this cluster, or was one. An unknown proxy is not. */
 export const areOrWereOwn = async (node: Host, folder: ClientFolder, entries: string[]): Promise<boolean> => {
-  const { lists } = await inspect(node.cluster)
-  const listed = lists.flatMap(({ members }) => members.flatMap(({ clientUrls }) => clientUrls))
-  const known = [...parseEndpoints(node, listed), ...formerEndpoints(node, folder)].map(keyOf)
+  const known = [...listedEndpoints(node, await inspect(node.cluster)), ...formerEndpoints(node, folder)].map(
+    keyOf,
+  )
   return entries.every(
     entry => areOwn(node, [entry]) || parseEndpoints(node, [entry]).some(one => known.includes(keyOf(one))),
   )
@@ -116,11 +121,7 @@ export const usesOtherEtcd = async (
   const own = [
     ...ofHosts(({ address, peerAddress }) => [address, peerAddress]),
     ...endpointsAt(virtualAddress ? [virtualAddress.address] : [], haproxy.port),
-    // The member list also has the old members of a move.
-    ...parseEndpoints(
-      node,
-      state.lists.flatMap(({ members }) => members.flatMap(one => one.clientUrls)),
-    ),
+    ...listedEndpoints(node, state),
   ]
   const isAmong = (all: Endpoint[]) => (one: Endpoint) => all.map(keyOf).includes(keyOf(one))
   const endpoints = parseEndpoints(node, entries)

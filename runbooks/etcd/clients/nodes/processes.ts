@@ -52,17 +52,6 @@ export const findPrograms = async (node: Host, name: string): Promise<RunningPro
     })
 }
 
-/** The primary group of a user. @throws Problem exit 5 if the node lacks that user */
-export const groupOf = async (node: Host, user: string): Promise<string> => {
-  const group = await node.output(sh`id -gn -- ${user}`)
-  if (group && LOGIN.test(group)) return group
-  if (group) throw unknownLayout(`the group of ${user} has no usual name`)
-  throw refused(`${node.name} has no Unix account ${user}`, {
-    because: "that account owns the client's key",
-    next: 'install the client there, or correct the inventory. Then run the same command again',
-  })
-}
-
 /** The main process of a unit. Undefined if the node has no such unit. */
 export const unitProcess = async (
   node: Host,

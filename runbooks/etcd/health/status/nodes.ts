@@ -6,7 +6,7 @@ import type { NodeState } from '../../clients/nodes/layout.ts'
 import { changedNodes, describeNodes } from '../../clients/nodes/record.ts'
 import { askPrograms } from '../../clients/programs/index.ts'
 import { type ClusterState, inspect, serving } from '../../cluster/state.ts'
-import { type Findings, fail } from '../finding.ts'
+import { type Findings, fail, warn } from '../finding.ts'
 import type { Finding } from './table.ts'
 
 const DELIVER = runbookCommand('13-client-access')
@@ -21,6 +21,8 @@ function* findingsOn(state: NodeState): Findings {
         3,
       ) || 'its last change is not verified'
     yield fail('node-outdated', `${folder.user} on ${node.name} is out of date: ${what}`, DELIVER)
+  } else if (obstacle?.level === 'warn') {
+    yield warn('node-not-started', obstacle.message, obstacle.details.next)
   } else if (obstacle) {
     const { because, next } = obstacle.details
     const kind = node.unreachable ? 'node-unreachable' : 'node-undeliverable'

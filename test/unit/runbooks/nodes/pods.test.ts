@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { describe, test } from 'node:test'
+import { DECLINED } from '../../../../lib/cli/prompts.ts'
+import { interrupted } from '../../../../lib/errors/problem.ts'
 import { addPod, KUBELET, MANIFEST, type PodMachine } from '../../simulation/kubelet.ts'
 import { type ClientMachine, rejectNewFiles, writeFile } from '../../simulation/nodes.ts'
 import { ACCESS, ADDRESSES, type NodeName, newSite, SETTINGS, type Site, SWAP } from './fixture.ts'
@@ -23,6 +25,8 @@ const withPods = async (edit?: (manifest: string) => string) => {
   shared ??= setUp()
   const { site, reset } = await shared
   reset()
+  site.w.failReads(() => false)
+  site.w.onAsked(() => {})
   // Each pod is connected to each of its endpoints.
   site.w.forge(({ address }, query, honest) =>
     query.startsWith('output connected')
@@ -60,6 +64,27 @@ describe('A static pod', () => {
     await s.run(ACCESS)
     assert.ok(hasCertificate(s, 'app1', '/etc/ssl/etcd/ssl/apiserver-etcd-client.crt'))
     assert.match(s.w.log.join('\n'), /10\.0\.0\.41: retry_for 420 /)
+  })
+
+  for (const read of ['manifests_with_etcd', 'has_kubernetes'])
+    test(`gets no files at other paths if ${read} fails`, async () => {
+      const s = await withPods(atKubespraysPaths)
+      podOn(s, 'app1').started = undefined
+      if (read === 'has_kubernetes') s.on('app1').files.delete(MANIFEST)
+      s.w.failReads((_, script) => script.startsWith(read))
+      renew(s)
+      assert.match((await s.fails(ACCESS)).text, /Cannot read/)
+      assert.doesNotMatch(s.w.log.join('\n'), /^10\.0\.0\.41/m)
+    })
+
+  test('keeps its manifest after a no, and the run continues', async () => {
+    const s = await withPods(withoutMember)
+    s.w.onAsked(() => {
+      throw interrupted('Stopped: the answer was no.', { kind: DECLINED })
+    })
+    const { exit, text } = await s.fails(ACCESS)
+    assert.deepEqual([exit, restarted(s)], [5, []])
+    assert.match(text, /needs other flags/)
   })
 
   test('that mounts single files keeps them, and gets its flags printed', async () => {
@@ -198,6 +223,15 @@ describe('The ConfigMap kubeadm-config', () => {
     assert.ok((await kinds(s)).includes('fail kubeadm-outdated'))
     await s.run(ACCESS)
     assert.ok(!(await kinds(s)).includes('fail kubeadm-outdated'))
+  })
+
+  test('that refuses the patch has its answer in the error', async () => {
+    const s = await withPods()
+    podOn(s, 'app1').configuration = podOn(s, 'app1').configuration!.replace(OLD, NEW)
+    Object.assign(podOn(s, 'app1'), { refusal: 'returned error: 403' })
+    Object.assign(podOn(s, 'app2'), podOn(s, 'app1'))
+    const { details } = await s.run(ACCESS).catch(error => error)
+    assert.match(details.output, /403/)
   })
 
   test('gets its httpEndpoints too, and an old etcd-servers in extraArgs is reported', async () => {

@@ -1,5 +1,6 @@
-import { EXIT } from '../../../../../lib/errors/exit-codes.ts'
+import { DECLINED } from '../../../../../lib/cli/prompts.ts'
 import {
+  PERMANENT,
   type Problem,
   paste,
   refused,
@@ -29,7 +30,7 @@ const CONFIG_MAP = '/api/v1/namespaces/kube-system/configmaps/kubeadm-config'
 /** Seconds. After a restore, kube-apiserver can restart by itself. */
 const TIMEOUT = 90
 
-/** A run without a terminal and without --yes keeps the manifests, and delivers the other files. */
+/** After a no, and without a terminal, the run keeps the manifests, and delivers the other files. */
 export async function askToEditManifests({ cluster, agree, report }: Run, nodes: NodeState[]) {
   const due = nodes.filter(({ delivery }) => delivery?.files.some(file => file.changesEndpoints))
   if (!due.length) return false
@@ -48,7 +49,7 @@ export async function askToEditManifests({ cluster, agree, report }: Run, nodes:
   const question = `kube-apiserver restarts on ${names(due.map(({ node }) => node))}, one node at a time. Change --etcd-servers in its manifest?`
   cluster.editsEndpoints ??= await agree(question).then(
     () => true,
-    error => (error.exit === EXIT.usage ? false : Promise.reject(error)),
+    error => ([PERMANENT, DECLINED].includes(error.kind) ? false : Promise.reject(error)),
   )
   return cluster.editsEndpoints === true
 }
@@ -149,5 +150,8 @@ export async function updateConfigMap(run: Run, nodes: NodeState[]): Promise<Pro
     () => node.change`patch_kubernetes ${request} ${upload(patch)}`,
     { notes: [{ host: node.name, what, how: `set etcd.external.endpoints to ${servers.join(',')}` }] },
   ).then(() => undefined, unlessInterrupted)
-  return run.options.dryRun ? failure : outdatedConfigMap(nodes)
+  if (run.options.dryRun) return failure
+  const outdated = await outdatedConfigMap(nodes)
+  if (outdated) outdated.details.output = failure?.details.output
+  return outdated
 }

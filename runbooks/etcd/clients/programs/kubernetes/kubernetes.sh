@@ -34,11 +34,13 @@ is_ready() { # URL [CERTIFICATE KEY]
 
 # The kubelet starts each file whose name does not start with a dot.
 manifests_with_etcd() { # DIRECTORY
-  grep -lsF -e --etcd-servers "$1"/* | head -n 20
+  for manifest in "$1"/*; do
+    [ ! -f "$manifest" ] || grep -lF -e --etcd-servers "$manifest" || [ $? = 1 ] || return
+  done
 }
 
 has_kubernetes() {
-  [ -e /etc/kubernetes/pki ] || command -v kubeadm || command -v k0s || command -v kube-apiserver
+  [ -e /etc/kubernetes/pki ] || command -v kubeadm || command -v k0s || command -v kube-apiserver || return 1
 }
 
 # Logs in as kubeadm's admin. The name `kubernetes` is in each serving certificate of kubeadm.

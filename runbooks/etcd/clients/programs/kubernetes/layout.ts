@@ -4,11 +4,12 @@ import type { Host } from '../../../../../lib/steps/host.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { waitFor } from '../../../../../lib/steps/wait.ts'
 import { linesOf, listed, names } from '../../../../../lib/util/text.ts'
-import type { ClientFolder } from '../../access.ts'
+import { type ClientFolder, folderPaths } from '../../access.ts'
 import { inDirectory, type Places, tlsFiles } from '../../installed-files.ts'
 import { areCurrent, areOrWereOwn, areOwn } from '../../nodes/endpoints.ts'
 import { folderFiles, folderText, otherUse, requireNoOtherUse } from '../../nodes/files.ts'
 import type { Layout, LayoutOf, NodeFile, NodeState } from '../../nodes/layout.ts'
+import { notRunning } from '../../nodes/not-started.ts'
 import { unknownLayout } from '../../nodes/processes.ts'
 import { settingsFile } from '../../nodes/settings.ts'
 import { type Apiserver, fileInFlag, findApiserver, readyzOf } from './apiserver.ts'
@@ -90,7 +91,12 @@ async function atPlaces(node: Host, folder: ClientFolder, places: Places, apiser
 
 /** kubespray fails if /etc/kubernetes/pki exists before its first run. It installs kubeadm only during that run. */
 async function withoutApiserver(node: Host, folder: ClientFolder): Promise<Layout> {
-  const isEmpty = (await node.output(sh`has_kubernetes`)) === undefined
+  const isEmpty = (await node.output(sh`has_kubernetes || read_failed has_kubernetes 1`)) === undefined
+  const message = `${NAME} does not run on ${node.name}, as a unit, a static pod or below k0s`
+  const [path] = folderPaths(node.cluster, [folder])
+  const how = isEmpty
+    ? `run kubespray with ${path}/kubespray.yml: its files are in ${KUBESPRAY_DIRECTORY}. For kubeadm or k0s, install that program first, and run all.ts again`
+    : `start it as ${path}/README.md shows. Its certificates are installed`
   const places = isEmpty ? inDirectory(folder, KUBESPRAY_DIRECTORY, 'root') : PLACES
   return {
     user: 'root',
@@ -98,11 +104,7 @@ async function withoutApiserver(node: Host, folder: ClientFolder): Promise<Layou
     processes: [],
     endpoints: [],
     isDown: true,
-    leftToDo: refused(`${NAME} does not run on ${node.name}, as a unit, a static pod or below k0s`, {
-      next: isEmpty
-        ? `run kubespray with the folder's kubespray.yml: its files are in ${KUBESPRAY_DIRECTORY}. For kubeadm or k0s, install that program first. Then run the same command again`
-        : "start it with the flags in the folder's README.md. Its files are at those paths. Then run the same command again",
-    }),
+    leftToDo: await notRunning(node, folder, message, how),
   }
 }
 

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { failed, refused } from '../../../../../lib/errors/problem.ts'
+import { failed } from '../../../../../lib/errors/problem.ts'
 import { sha256 } from '../../../../../lib/resources/files.ts'
 import type { Cluster, Host } from '../../../../../lib/steps/host.ts'
 import type { Service } from '../../../../../lib/steps/rolling-restart.ts'
@@ -7,13 +7,14 @@ import type { Run } from '../../../../../lib/steps/run.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { waitFor } from '../../../../../lib/steps/wait.ts'
 import { parseYaml } from '../../../config/formats.ts'
-import type { ClientFolder } from '../../access.ts'
+import { type ClientFolder, folderPaths } from '../../access.ts'
 import { inDirectory, tlsFiles } from '../../installed-files.ts'
 import { areCurrent, entriesIn } from '../../nodes/endpoints.ts'
 import { folderFiles, folderText, requireNoOtherUse } from '../../nodes/files.ts'
 import type { Layout, LayoutOf } from '../../nodes/layout.ts'
 import { passwordNotSet, readAuth, usableLogin } from '../../nodes/login.ts'
-import { findPrograms, groupOf, unitProcess, unknownLayout } from '../../nodes/processes.ts'
+import { notRunning, ownerOfKey } from '../../nodes/not-started.ts'
+import { findPrograms, unitProcess, unknownLayout } from '../../nodes/processes.ts'
 import { asValues, type Edits, editYaml, settingsFile } from '../../nodes/settings.ts'
 import { findPatroniOn, nodeStateFile, readPostgres } from './find.ts'
 import { type PatroniKeys, readPatroniKeys } from './keys.ts'
@@ -30,17 +31,18 @@ const NO_LOGIN = { username: undefined, password: undefined }
 export const places = (folder: ClientFolder) => inDirectory(folder, '/etc/patroni/etcd', 'postgres')
 
 const withoutPatroni = async (node: Host, folder: ClientFolder): Promise<Layout> => {
-  const { owner: user } = places(folder)
-  const owner = { user, group: await groupOf(node, user) }
+  const files = tlsFiles(folder, places(folder))
+  const { missing, ...owner } = await ownerOfKey(node, folder, places(folder).owner, files[2].path)
+  const message = `Patroni does not run on ${node.name}, as the main process of a unit`
+  const [path] = folderPaths(node.cluster, [folder])
+  const how = `add ${path}/patroni.yml to Patroni's settings, and start it. Its certificates are installed`
   return {
-    user,
-    files: await folderFiles(node, folder, tlsFiles(folder, places(folder)), owner),
+    user: owner.user,
+    files: await folderFiles(node, folder, files, owner),
     processes: [],
     endpoints: [],
     isDown: true,
-    leftToDo: refused(`Patroni does not run on ${node.name}, as the main process of a unit`, {
-      next: 'start it with patroni.yml from the folder. Its certificates are installed. Then run the same command again',
-    }),
+    leftToDo: missing ?? (await notRunning(node, folder, message, how)),
   }
 }
 

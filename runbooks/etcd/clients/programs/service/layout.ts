@@ -1,4 +1,3 @@
-import { refused } from '../../../../../lib/errors/problem.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { template } from '../../../config/template.ts'
 import { type ClientFolder, secondUser, usesGateway } from '../../access.ts'
@@ -6,7 +5,8 @@ import { inDirectory, tlsFiles } from '../../installed-files.ts'
 import { folderFiles, folderText, readSmallFile, requireNoOtherUse } from '../../nodes/files.ts'
 import type { LayoutOf } from '../../nodes/layout.ts'
 import { passwordNotSet, usableLogin } from '../../nodes/login.ts'
-import { groupOf, unitProcess } from '../../nodes/processes.ts'
+import { notInstalled, ownerOfKey } from '../../nodes/not-started.ts'
+import { unitProcess } from '../../nodes/processes.ts'
 
 // The inventory has the directory, the owner, the unit and the check of a service.
 
@@ -19,12 +19,11 @@ const endpointsIn = (variables = '') => /ETCDCTL_ENDPOINTS=(.*)/.exec(variables)
 export const layout: LayoutOf = async (node, folder, isResumed) => {
   const { cluster } = node
   const { directory = '', unit, check } = folder.access
-  const { owner: user } = places(folder)
   const certificates = tlsFiles(folder, places(folder))
   const environment = { name: 'etcdctl.env', path: `${directory}/etcdctl.env`, isPrivate: false }
   const password = { name: 'password', path: `${directory}/password`, isPrivate: true }
-  const [group, variables, current] = await Promise.all([
-    groupOf(node, user),
+  const [{ user, group, missing }, variables, current] = await Promise.all([
+    ownerOfKey(node, folder, places(folder).owner, certificates[2].path),
     readSmallFile(node, environment.path),
     usesGateway(folder.access) && readSmallFile(node, password.path),
     requireNoOtherUse(node, folder, certificates),
@@ -42,10 +41,9 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     folderFiles(node, folder, installed, { user, group }),
     unit ? unitProcess(node, unit, paths) : undefined,
   ])
-  if (unit && !process)
-    throw refused(`${node.name} has no unit ${unit}`, {
-      next: `install the client there, or correct access.${folder.user}.unit. Then run the same command again`,
-    })
+  const absent =
+    missing ??
+    (unit && !process ? await notInstalled(node, folder, `${node.name} has no unit ${unit}`) : undefined)
 
   // The file in the folder finds its own directory, which only a shell can do.
   const ofFolder = folderText(cluster, folder, environment.name)
@@ -56,7 +54,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     username,
     passwordFile: ofFolder.includes('ETCDCTL_USER=') && password.path,
   })
-  const isStopped = process && !process.pid && !process.isCrashing && !isResumed
+  const isStopped = absent || (process && !process.pid && !process.isCrashing && !isResumed)
   const failure = `the check of ${folder.user} fails`
   return {
     user,
@@ -66,14 +64,14 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
       ...(file.path === environment.path && { content }),
       isUnmanaged: file.keepsCopy,
     })),
-    processes: process ? [process] : [],
+    processes: process && !absent ? [process] : [],
     test: sh`can_read ${user} ${paths}`,
     check:
       check && !isStopped
         ? seconds => sh`retry_for ${seconds} ${failure} timeout -vk 1 10 sh -c ${check}`
         : undefined,
     endpoints: endpointsIn(variables)?.split(',') ?? [],
-    isDown: Boolean(process && !process.pid),
-    leftToDo: current !== false && !login ? passwordNotSet(folder) : undefined,
+    isDown: Boolean(absent || (process && !process.pid)),
+    leftToDo: current !== false && !login ? passwordNotSet(folder) : absent,
   }
 }

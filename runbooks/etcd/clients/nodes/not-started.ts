@@ -1,0 +1,40 @@
+import { type Problem, refused, runbookCommand, warning } from '../../../../lib/errors/problem.ts'
+import type { Cluster, Host } from '../../../../lib/steps/host.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { inspect, serving } from '../../cluster/state.ts'
+import { LOGIN } from '../../inventory/formats.ts'
+import type { ClientFolder } from '../access.ts'
+import { unknownLayout } from './processes.ts'
+
+// etcd comes before its clients. So a client that has no keys yet need not run, and need not be installed.
+
+/** False if etcd does not answer. */
+const isUnused = async (cluster: Cluster, { access: { all, read, write } }: ClientFolder) => {
+  const [member] = serving(await inspect(cluster))
+  return (await member?.output(sh`has_keys ${all ? '/' : [...read, ...write]}`)) === 'no'
+}
+
+/** A warning for a client without keys, and a refusal for any other. `how` starts the client. */
+export const notRunning = async (node: Host, folder: ClientFolder, message: string, how: string) =>
+  (await isUnused(node.cluster, folder))
+    ? warning(message, { next: [`${how}. Then check the result:`, runbookCommand('status')] })
+    : refused(message, { next: `${how}. Then run the same command again` })
+
+/** @throws Problem exit 5 if the client has keys: a slip in the inventory must not change a working node */
+export const notInstalled = async (node: Host, folder: ClientFolder, message: string): Promise<Problem> => {
+  const how = `install the client there, or correct access.${folder.user} in the inventory`
+  if (!(await isUnused(node.cluster, folder)))
+    throw refused(message, { next: `${how}. Then run the same command again` })
+  return warning(message, { next: [`${how}. Run this before you start the client:`, runbookCommand('all')] })
+}
+
+/** The account that owns the client's key. It is root until the client is installed. @throws as `notInstalled` */
+export async function ownerOfKey(node: Host, folder: ClientFolder, user: string, key: string) {
+  const group = await node.output(sh`id -gn -- ${user}`)
+  if (group && !LOGIN.test(group)) throw unknownLayout(`the group of ${user} has no usual name`)
+  if (group) return { user, group }
+  const missing = await notInstalled(node, folder, `${node.name} has no Unix account ${user}`)
+  const { owner = 'root' } = (await node.file(key)) ?? {}
+  if (owner !== 'root') throw refused(missing.message, missing.details)
+  return { user: 'root', group: 'root', missing }
+}
