@@ -24,7 +24,7 @@ installed_files() { find node_modules -path node_modules/.cache -prune -o -type 
 example() { awk -v number="$1" '/^```$/ { code = 0 } code && n == number; /^```[a-z]/ { code = 1; n++ }' node_modules/etcd-runbooks/docs/own-runbook.md; }
 
 @test 'H10: all.ts from a git URL creates a cluster, and the command that status prints repairs it' {
-  [ ! -e node_modules/etcd-runbooks/test ]
+  [ ! -e node_modules/etcd-runbooks/test/lab ]
   npx zx runbooks/all.ts --yes
   on etcd2 systemctl stop etcd
   run -1 npx zx runbooks/status.ts

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { ROOT } from '../../lab/paths.ts'
 import { needs } from '../simulation/needs.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
+import { brokenLinks } from './docs/links.ts'
 
 const PACKAGE = 'node_modules/etcd-runbooks'
 const CACHE = 'node_modules/.cache/etcd-runbooks'
@@ -31,12 +32,23 @@ const installed = new Set(filesBelow('node_modules'))
 
 test('the package has no tests, and no script that makes npm build it', () => {
   assert.deepEqual(
-    filesBelow(PACKAGE).filter(path => /^test\b|\.test\.ts$|\.bats$/.test(path)),
+    filesBelow(PACKAGE).filter(path =>
+      /^test\/.*\.(?!md$|svg$)\w+$|^test\/lab|\.test\.ts$|\.bats$/.test(path),
+    ),
     [],
   )
   const { scripts } = JSON.parse(readFileSync(`${ROOT}package.json`, 'utf8'))
   for (const name of ['build', 'prepare', 'prepack', 'preinstall', 'install', 'postinstall'])
     assert.equal(scripts[name], undefined, name)
+})
+
+test('each link in the pages of the package leads to a file in the package', () => {
+  const pages = filesBelow(PACKAGE).filter(path => path.endsWith('.md') && !path.startsWith('node_modules/'))
+  assert.ok(pages.includes('README.md'))
+  assert.deepEqual(
+    pages.flatMap(page => brokenLinks(join(infra, PACKAGE, page))),
+    [],
+  )
 })
 
 test('a printed command works as printed: after npx, without npm, and in another directory', () => {
