@@ -59,6 +59,8 @@ export type OptionSpec<Declared extends string = string> = {
   targetHosts?: 'members' | 'loadBalancers'
   /** Common options that only some runbooks take. See `unsupportedOptions`. */
   extraCommonOptions?: Common[]
+  /** It logs in to no host, and takes only these common options, besides --help and --version. */
+  onlyCommonOptions?: Common[]
   /** It needs every host, so --limit is refused. */
   needsEveryHost?: boolean
   /** It changes no host. It also runs with unreachable hosts, and writes no report. */
@@ -66,7 +68,15 @@ export type OptionSpec<Declared extends string = string> = {
 }
 
 /** The common options that a runbook refuses, each with the reason. */
-export const unsupportedOptions = ({ extraCommonOptions = [], readOnly, needsEveryHost }: OptionSpec) => {
+export const unsupportedOptions = (runbook: OptionSpec): Partial<Record<Common, string>> => {
+  const { extraCommonOptions = [], onlyCommonOptions, readOnly, needsEveryHost } = runbook
+  if (onlyCommonOptions) {
+    const taken = [...onlyCommonOptions, 'help', 'version']
+    const others = Object.keys(COMMON)
+      .map(nameOf)
+      .filter(name => !taken.includes(name))
+    return Object.fromEntries(others.map(name => [name, 'it only writes local files']))
+  }
   const changesNothing = 'it changes no host'
   const reasons: Partial<Record<Common, string>> = {
     'allow-downtime': 'it has no rolling restart of members',

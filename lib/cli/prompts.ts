@@ -97,6 +97,7 @@ export const prompter = (
     return answer
   }
   return {
+    hasTerminal: terminal !== null,
     /** Returns when answered with yes or `--yes` was given. @throws Problem exit 130 when the answer is no */
     agree: async (question: string, withoutTerminal = 'use --yes'): Promise<void> => {
       if (yes) return

@@ -1,3 +1,5 @@
+import { hash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { runLocally } from '../util/local.ts'
 import { linesOf } from '../util/text.ts'
 import { sshArguments } from './arguments.ts'
@@ -37,3 +39,33 @@ export const knownKeys = (target: SshTarget): { name: string; keys: KnownKey[] }
   )
   return { name, keys }
 }
+
+/** `key` has the type and the key, as in a known_hosts file. */
+export type HostKey = { key: string; fingerprint: string }
+
+/** In the order in which ssh prefers them. */
+const KEY_TYPES = ['ssh-ed25519', ...[256, 384, 521].map(bits => `ecdsa-sha2-nistp${bits}`), 'ssh-rsa']
+const KEY_LINE = /^\s*(?:(@\S+)\s+)?[^\s#@]\S*\s+(\S+)\s+([A-Za-z0-9+/]{40,4000}={0,2})(?:\s|$)/
+
+/** The keys of the lines that have this marker, or none. Names and comments are dropped. */
+const keysIn = (lines: string[], marker?: '@revoked'): HostKey[] =>
+  KEY_TYPES.flatMap(wanted =>
+    lines.flatMap(line => {
+      const [, found, type, blob] = KEY_LINE.exec(line) ?? []
+      if (!blob || type !== wanted || found !== marker) return []
+      const digest = hash('sha256', Buffer.from(blob, 'base64'), 'base64')
+      return { key: `${type} ${blob}`, fingerprint: `SHA256:${digest.replace('=', '')}` }
+    }),
+  )
+
+/** The keys of a host that the operator's ssh trusts, and those that it has revoked. */
+export const trustedKeys = (target: SshTarget) => {
+  const { name, keys } = knownKeys(target)
+  const lines = keys.map(({ file, line }) => readFileSync(file, 'utf8').split('\n')[line - 1] ?? '')
+  const revoked = new Set(keysIn(lines, '@revoked').map(({ fingerprint }) => fingerprint))
+  return { name, revoked, trusted: keysIn(lines).filter(({ fingerprint }) => !revoked.has(fingerprint)) }
+}
+
+/** The keys that a host presents. Nothing has verified them. */
+export const scanKeys = ({ host, port = 22 }: SshTarget): HostKey[] =>
+  keysIn(linesOf(runLocally('ssh-keyscan', '-T', '5', '-p', String(port), '--', host).stdout))

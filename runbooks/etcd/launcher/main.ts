@@ -13,6 +13,11 @@ import { prepare, runOnCluster } from './run-cluster.ts'
 import { runOnClusters } from './run-clusters.ts'
 import { optionsBeforeScript, printEarly } from './usage-error.ts'
 
+/** A runbook that needs no inventory and no host, and so has no guards and no steps. */
+export type LocalRunbook = Runbook & {
+  runLocally: (options: Options<string>, words: string[]) => Promise<ExitCode>
+}
+
 /** The operator's own script can print, and can fail outside of its steps. */
 const shareProcess = (runbook: Runbook, words: string[], options: Options) => {
   shareScreen([process.stdout, process.stderr])
@@ -29,7 +34,7 @@ const shareProcess = (runbook: Runbook, words: string[], options: Options) => {
 }
 
 /** Runs a runbook with these command-line arguments. Returns the exit code. */
-export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode> => {
+export const main = async (runbook: Runbook | LocalRunbook, words: string[]): Promise<ExitCode> => {
   // `… | head` closes the pipe. That must not end a rolling restart.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
   // An unexpected error must name its line in the runbook.
@@ -45,6 +50,7 @@ export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode>
   try {
     options = parseOptions(words, runbook)
     refuseOptionsOfNpm(runbook, options)
+    if ('runLocally' in runbook) return await runbook.runLocally(options, words)
     if (runbook.ownFile) shareProcess(runbook, words, options)
     const clusters = runbook.clusters?.(options) ?? selectClusters(load(options.hosts), options.cluster)
     const run = { runbook, options, words, login: {}, records: 50 + clusters.length }

@@ -9,7 +9,7 @@ import { CA_KINDS, caPaths } from '../pki/ca.ts'
 import { readProvidedCertificates } from '../pki/provided.ts'
 
 /** Whether `git add -A` takes the file, or has taken it. A file with a filter, such as git-crypt, does not count. */
-const isExposed = memoize(path => {
+export const isExposed = memoize(path => {
   const text = attempt(() => textOf(path))
   if (!text || /^(-----BEGIN |Proc-Type: 4,)ENCRYPTED/m.test(text)) return false
   const pattern = `:(literal,attr:!filter)${basename(path)}`

@@ -1,3 +1,4 @@
+import type { Options } from '../../../lib/cli/options.ts'
 import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { NOT_SET_UP, notice, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
@@ -7,6 +8,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { newestBackupOf } from '../../etcd/backup/manifest.ts'
+import { ensureKnownHosts } from '../../etcd/backup/restic/host-keys.ts'
 import { credentialFiles } from '../../etcd/backup/restic/service.ts'
 import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
@@ -20,8 +22,9 @@ import { backupDirectory } from '../../etcd/inventory/paths.ts'
 import { readProvidedCertificates } from '../../etcd/pki/provided.ts'
 
 /** Provided certificates decide which address the backup program connects to. @throws Problem exit 2 */
-export function checkLocalFiles(cluster: ClusterSpec) {
+export async function checkLocalFiles(cluster: ClusterSpec, options: Options) {
   readProvidedCertificates(cluster)
+  await ensureKnownHosts(cluster, options)
   if (cluster.backup.elsewhere) credentialFiles(cluster.backup.elsewhere)
 }
 

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { usage } from '../../../../lib/errors/problem.ts'
+import { runbookCommand, usage } from '../../../../lib/errors/problem.ts'
 import { requirePrivate, unreadable } from '../../../../lib/resources/local-files.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { decodeText, notUtf8, parseVariables } from '../../../../lib/util/typed-text.ts'
@@ -16,7 +16,14 @@ const readFile = (path: string, { isSecret = true, decode = decodeText } = {}): 
       throw usage(`${path} is empty`, { because: NAMED, next: 'see docs/restic.md, “Set up”' })
     return text
   } catch (error) {
-    throw unreadable(error, path, { because: NAMED, next: 'put the file there, or correct the path' })
+    const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT'
+    throw unreadable(error, path, {
+      because: NAMED,
+      next: [
+        'put the file there, or correct the path.',
+        isMissing && ['If the repository does not exist yet, create its secrets:', runbookCommand('init')],
+      ],
+    })
   }
 }
 
@@ -30,8 +37,19 @@ const readPassword = (path: string): string => {
 /** These variables would override the inventory. */
 const RESERVED = /^RESTIC_(REPOSITORY|PASSWORD)/
 
+/** init.ts writes this in place of a credential. */
+export const UNKNOWN_VALUE = 'FILL-IN'
+
 const variablesIn = (path: string): [string, string][] => {
-  const variables = parseVariables(readFile(path), path)
+  const text = readFile(path)
+  const variables = parseVariables(text, path)
+  const [unknown] = variables.find(([, value]) => value === UNKNOWN_VALUE) ?? []
+  if (unknown) {
+    const line = text.split('\n').findIndex(one => one.includes(unknown) && one.includes(UNKNOWN_VALUE)) + 1
+    throw usage(`${path}:${line}: ${unknown} has a placeholder`, {
+      next: `replace ${UNKNOWN_VALUE} with the value from your storage provider`,
+    })
+  }
   const [reserved] = variables.find(([name]) => RESERVED.test(name)) ?? []
   if (reserved)
     throw usage(`${path} sets ${reserved}`, { next: 'remove that line. backup.elsewhere has this setting' })
@@ -82,6 +100,10 @@ export const resticFlags = ({ repository, identityFile, knownHostsFile }: Elsewh
 /** The settings of the repository for `pki.directory`, if there is one. */
 export const pkiRepository = ({ backup: { elsewhere } }: ClusterSpec): Elsewhere | undefined =>
   elsewhere?.pki && { ...elsewhere, ...elsewhere.pki }
+
+/** The repository of the snapshots, and that of the CAs. */
+export const repositoriesOf = (cluster: ClusterSpec): Elsewhere[] =>
+  [cluster.backup.elsewhere, pkiRepository(cluster)].filter(one => one !== undefined)
 
 /** @throws Problem exit 2 if the members' password would also decrypt the CA keys */
 export const requireOwnPkiPassword = ({ passwordFile, pki }: Elsewhere): void => {

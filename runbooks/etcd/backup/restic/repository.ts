@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { type Advice, failed, Problem, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { lastLinesOf } from '../../../../lib/ssh/last-lines.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
@@ -30,13 +31,22 @@ const DAMAGED = /ciphertext verification failed|invalid data returned|not found 
 
 const explain = (errors: string, { passwordFile, environmentFile, knownHostsFile }: Elsewhere) => {
   if (/wrong password/.test(errors))
-    return { because: 'the password is wrong', next: `correct ${passwordFile}, ${AGAIN}` }
+    return {
+      kind: 'wrong-password',
+      because: 'the password is wrong',
+      next: `correct ${passwordFile}, ${AGAIN}`,
+    }
   if (/unsupported repository version/.test(errors))
     return { because: 'restic on this machine is too old for the repository', next: INSTALL_RESTIC }
   if (DENIED.test(errors))
     return {
       because: 'the server refuses the credentials',
       next: `correct ${environmentFile ?? 'backup.elsewhere.environmentFile'}, ${AGAIN}`,
+    }
+  if (knownHostsFile && !existsSync(knownHostsFile) && /ssh|sftp/.test(errors))
+    return {
+      because: `${knownHostsFile} is missing`,
+      next: [`create that file, ${AGAIN}:`, runbookCommand('init')],
     }
   if (/Host key verification failed/.test(errors))
     return {

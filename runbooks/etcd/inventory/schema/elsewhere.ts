@@ -10,10 +10,25 @@ export const sftpDestination = (repository: string): string | undefined => {
   return authority ? `ssh://${authority}` : destination
 }
 
+/** The account, the host and the port of an SFTP repository. */
+export const sftpServer = (repository: string) => {
+  const [, user, host, port] =
+    /^(?:ssh:\/\/)?(.+)@(\[[\da-f:.]+\]|\w[\w.-]*)(?::(\d{1,5}))?$/i.exec(
+      sftpDestination(repository) ?? '',
+    ) ?? []
+  if (!user || !host) return
+  return { user, host: host.replace(/[[\]]/g, '').toLowerCase(), port: port ? Number(port) : undefined }
+}
+
+/** init.ts writes this in place of a server that it does not know. */
+export const UNKNOWN_SERVER = 'BACKUP-SERVER'
+
 const repository = text('a restic repository', value => {
+  if (value.includes(`@${UNKNOWN_SERVER}:`))
+    return `has a placeholder. Replace ${UNKNOWN_SERVER} with the address of your SFTP server. For another store, see docs/restic.md`
   if (/:\/\/[^/@]*:[^/]*@/.test(value))
     return 'has a password. Set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD in environmentFile instead'
-  if (value.startsWith('sftp:') && !sftpDestination(value)?.includes('@'))
+  if (value.startsWith('sftp:') && !sftpServer(value))
     return 'is not an SFTP repository. Write sftp:USER@HOST:/PATH or sftp://USER@HOST:PORT//PATH'
   if (!/^(?!https?:|local:)[a-z\d]+:\S+$|^\/[\w./-]+$/.test(value))
     return 'is not a restic repository. Start it with its backend, such as s3:, sftp: or rest:'

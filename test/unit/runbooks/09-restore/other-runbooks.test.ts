@@ -12,7 +12,7 @@ demo.loadBalancers = [{ ...demo.members[0]!, name: 'lb1', role: 'loadBalancer' }
 test('an unfinished restore stops every other runbook that changes hosts', async () => {
   for (const book of await runbooks()) {
     const { name } = book
-    if (book.readOnly || name === '09-restore') continue
+    if (book.readOnly || 'runLocally' in book || name === '09-restore') continue
     const w = simulate(demo)
     w.write('etcd2', operationMarker(demo, demo.members[1]!), '{"format":1,"again":"09-restore.ts"}')
     await assert.rejects(w.run(book), { exit: 5, message: /09-restore .* etcd2/ }, name)

@@ -33,7 +33,9 @@ const wordsOf = ({ options = {}, exceptions = [] }: EtcdRunbook): string[][] => 
     return `--${option}${needsValue ? ' value' : ''}`.split(' ')
   }),
 ]
-const COLUMNS = [...(await runbooks()), own].flatMap(book => wordsOf(book).map(words => ({ book, words })))
+const COLUMNS = [...(await runbooks()), own]
+  .filter(book => !('runLocally' in book))
+  .flatMap(book => wordsOf(book).map(words => ({ book, words })))
 type Column = (typeof COLUMNS)[number]
 
 class Passed extends Error {}

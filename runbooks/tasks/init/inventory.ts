@@ -1,0 +1,180 @@
+import { readFileSync } from 'node:fs'
+import { isIP, isIPv4 } from 'node:net'
+import type { Options } from '../../../lib/cli/options.ts'
+import { prompter } from '../../../lib/cli/prompts.ts'
+import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
+import { Problem, runbookCommand, usage } from '../../../lib/errors/problem.ts'
+import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
+import { quoted } from '../../etcd/inventory/errors.ts'
+import { addressRule } from '../../etcd/inventory/formats.ts'
+import { read } from '../../etcd/inventory/load.ts'
+import { sftpServer, UNKNOWN_SERVER } from '../../etcd/inventory/schema/elsewhere.ts'
+import { CHECKOUT } from '../../etcd/launcher/checkout.ts'
+
+// Turns an example into the operator's inventory. It edits lines, because the comments must keep their places.
+
+/** The example for each value of --for, and the machines of its clients. */
+const PURPOSES = new Map([
+  ['patroni', { example: 'patroni.yaml', machines: 'the machines with Patroni' }],
+  ['kubernetes', { example: 'kubernetes.yaml', machines: 'the machines with kube-apiserver' }],
+  ['applications', { example: 'production.yaml', machines: 'the machines of your applications' }],
+])
+
+/** The options that only a new inventory can use. */
+export const INVENTORY_OPTIONS = ['members', 'for', 'nodes', 'user', 'backups'] as const
+type InitOptions = Options<(typeof INVENTORY_OPTIONS)[number]>
+
+type Answers = {
+  purpose: string
+  members: string
+  cluster?: string
+  nodes?: string
+  user?: string
+  backups?: string
+}
+
+/** A host name that never resolves (RFC 2606). It stands for the placeholder while the inventory is checked. */
+const STAND_IN = 'backup.invalid'
+
+const scalar = (value: string): string =>
+  isIPv4(value) || /^(?!(true|false|null)$)[a-z/]([\w.@/:-]*\w)?$/i.test(value)
+    ? value
+    : JSON.stringify(value)
+
+const addressesIn = (option: string, list: string): string[] => {
+  const addresses = list.match(/[^\s,]+/g) ?? [list]
+  for (const address of addresses) {
+    const fault =
+      addressRule(address) ?? (!isIP(address) && 'is a name, but firewall rules need its IP address')
+    if (fault) throw usage(`--${option}: ${quoted(address)} ${fault}`)
+  }
+  return addresses
+}
+
+/** A key with the lines below it. */
+const blockOf = (key: string) => new RegExp(`^( +)${key}:.*\\n(?:\\1 .*\\n)*`, 'm')
+
+const commentOut = (text: string, key: string): string =>
+  text.replace(blockOf(key), (block, indent: string) =>
+    block
+      .replace(/\b10\.0\.\d+\.\d+(\/\d+)?/g, '<address>')
+      .replaceAll(new RegExp(`^${indent}`, 'gm'), `${indent}# `)
+      .replace(/(?<=\S )( *) {2}(?= #)/g, '$1'),
+  )
+
+/** Replaces the value of a key. Its comment keeps its column. */
+const setValue = (text: string, key: string, value: string): string =>
+  text.replace(new RegExp(`^( +${key}: ).*?( +#.*)?$`, 'm'), (line, start: string, comment = '') =>
+    comment ? `${start}${value}  `.padEnd(line.indexOf('#')) + comment.trim() : start + value,
+  )
+
+/** The CAs get their own account on an SFTP server, and otherwise their own name. */
+const repositoryOfCas = (repository: string): string => {
+  const name = repository.replace(/\/$/, '')
+  const server = sftpServer(repository)
+  const second = server ? name.replace(/@/, '-pki@') : name
+  const isInHome = server && !/^sftp:(\/\/[^/]+\/|[^/:]+:)\//.test(repository)
+  return isInHome ? second : `${second}-pki`
+}
+
+const backupSection = (text: string, repository: string): string => {
+  const repositories = [repository, repositoryOfCas(repository)]
+  const edited = text.replace(/(?<=^ +repository: ).*/gm, () => scalar(repositories.shift()!))
+  if (repository.startsWith('sftp:')) return edited
+  const [backend] = /^[a-z\d]+(?=:)/.exec(repository) ?? []
+  return edited
+    .replace(blockOf('knownHostsFile'), '')
+    .replace(
+      /^( +)identityFile: secrets\/sftp(.*)\n/gm,
+      backend ? `$1environmentFile: secrets/${backend}$2.env\n` : '',
+    )
+}
+
+const inventoryText = ({ purpose, cluster, user, backups, ...lists }: Answers): string => {
+  const members = addressesIn('members', lists.members)
+  const nodes = lists.nodes === undefined ? undefined : addressesIn('nodes', lists.nodes)
+  const list = (addresses: string[]) => `[${addresses.map(scalar).join(', ')}]`
+
+  let text = readFileSync(`${CHECKOUT}examples/${PURPOSES.get(purpose)!.example}`, 'utf8')
+  for (const key of ['loadBalancers', 'virtualAddress', 'monitoring']) text = commentOut(text, key)
+  text = text.replace(blockOf('members'), (_, indent: string) =>
+    [`${indent}members:\n`, ...members.map((one, at) => `${indent}  etcd${at + 1}: ${scalar(one)}\n`)].join(
+      '',
+    ),
+  )
+  text = user === undefined ? commentOut(text, 'ssh') : setValue(text, 'user', scalar(user))
+  text =
+    purpose === 'applications'
+      ? setValue(commentOut(text, 'access'), 'clients', list(nodes ?? []))
+      : setValue(text, 'nodes', list(nodes ?? members))
+  text = backupSection(text, backups ?? `sftp:restic@${UNKNOWN_SERVER}:etcd`)
+  return text.replace(/^ {2}main: +/m, old => (cluster ? `  ${scalar(cluster)}:  `.padEnd(old.length) : old))
+}
+
+/** The text of the inventory, checked as a run would check it. @throws Problem exit 2 */
+const checked = (answers: Answers, file: string): { text: string; clusters: ClusterSpec[] } => {
+  const { backups } = answers
+  if (backups && /^(s3|rest):(https?:\/\/)?[^/]+\/*$|[:.]\/*$|^\/+$/.test(backups))
+    throw usage(
+      `--backups: ${quoted(backups)} does not end with a name. Add a bucket or a directory, such as etcd`,
+    )
+  const text = inventoryText(answers)
+  try {
+    return { text, clusters: read(backups ? text : text.replaceAll(UNKNOWN_SERVER, STAND_IN), file) }
+  } catch (error) {
+    if (!(error instanceof Problem)) throw error
+    // The position would be in a file that does not exist.
+    throw usage(error.message.split('\n')[0]!.replace(/^.*?:\d+:\d+: /, ''))
+  }
+}
+
+const requiredAnswers = ({ own, hosts, cluster }: InitOptions): Answers => {
+  const [purpose, members] = [own.get('for'), own.get('members')]
+  const purposes = [...PURPOSES.keys()]
+  if (!purpose || !members)
+    throw usage(`${hosts} does not exist, and a new inventory needs --members and --for`, {
+      next: [
+        `write the IP addresses of the members, and one of ${purposes.join(', ')}:`,
+        runbookCommand('init', '--members', 'ADDRESS,ADDRESS,ADDRESS', '--for', 'patroni'),
+      ],
+    })
+  if (!PURPOSES.has(purpose))
+    throw usage(`--for ${quoted(purpose)} is unknown${didYouMean(purpose, purposes, 'there are')}`)
+  return {
+    purpose,
+    members,
+    cluster,
+    nodes: own.get('nodes'),
+    user: own.get('user'),
+    backups: own.get('backups'),
+  }
+}
+
+/** The new inventory. On a terminal, it asks for what the options leave open. @throws Problem exit 2 or 130 */
+export const newInventory = async (options: InitOptions) => {
+  let answers = requiredAnswers(options)
+  let result = checked(answers, options.hosts)
+  const { hasTerminal, text: ask } = prompter({ yes: false }, '')
+  const questions = {
+    user: 'User for ssh, with sudo. Press Enter to use your ssh configuration:',
+    nodes: `IP addresses of ${PURPOSES.get(answers.purpose)!.machines}. Press Enter for the members:`,
+    backups:
+      'restic repository for the backups, such as sftp:restic@HOST:etcd or s3:HOST/BUCKET. Press Enter to write it later:',
+  }
+  for (const key of hasTerminal ? (['user', 'nodes', 'backups'] as const) : [])
+    while (answers[key] === undefined) {
+      const answer = await ask(questions[key])
+      if (!answer) break
+      try {
+        result = checked({ ...answers, [key]: answer }, options.hosts)
+        answers = { ...answers, [key]: answer }
+      } catch (error) {
+        if (!(error instanceof Problem)) throw error
+        console.error(error.message.replace(/^--\w+: /, ''))
+      }
+    }
+  return { ...result, hasServer: answers.backups !== undefined }
+}
+
+/** A server for a message. */
+export const serverName = (host: string): string => (host === STAND_IN ? 'the backup server' : host)
