@@ -18,7 +18,7 @@ const PATTERNS = [
   /(\bauthorization\W{1,9}(?:basic|bearer)\W{1,3}?)([\w<].*)/gi,
   // backup.copy in the backup program. An error can also show a line of the inventory.
   /(^COPY=)((?:'[^']*'|"'"|\\'|[^\s'])+)/gm,
-  /(^ *\d+ [|│] .*?\b(?:copy|password): )(.+)/gm,
+  /(^ *\d+ [|│] .*?\b(?:copy|command|password): )(.+)/gm,
 ]
 
 /** The key is never stored, so a placeholder cannot be used to test guesses. */

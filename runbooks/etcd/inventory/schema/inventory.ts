@@ -18,6 +18,7 @@ import { boolean, choice, integer, list, mapOf, section, shorthand, text } from 
 import { elsewhere } from './elsewhere.ts'
 import { etcd, install } from './etcd.ts'
 import { host, hosts, ssh, virtualAddress } from './hosts.ts'
+import { jobs } from './jobs.ts'
 import { pki } from './pki.ts'
 
 // This folder defines every key of hosts.yaml. After a change, run: npm run docs
@@ -263,6 +264,11 @@ export const inventory = section({
     type: mapOf('cluster', nameRule, cluster, 5000),
     default: {},
     example: { demo: cluster },
+  },
+  jobs: {
+    about: 'The nightly jobs for all clusters. After a change, run 20-jobs.',
+    type: jobs,
+    default: {},
   },
 })
 

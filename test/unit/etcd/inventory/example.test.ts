@@ -39,8 +39,9 @@ test('The example’s values are the defaults', () => {
 
 test('The example loads with everything uncommented, too', () => {
   // Settings of a way of discovery that is not the chosen one are refused, and metrics for others without a firewall.
+  // jobs.command excludes jobs.mail.
   const [cluster] = loaded(
-    uncommented.replace(/^ +discovery\w+:.*\n/gm, '').replace('tool: off', 'tool: ufw'),
+    uncommented.replace(/^ +(discovery\w+|mail):.*\n/gm, '').replace('tool: off', 'tool: ufw'),
   )
   assert.equal(cluster!.members[2]!.ssh.port, 2222)
   assert.equal(cluster!.virtualAddress!.address, '10.0.0.20')

@@ -28,7 +28,8 @@ const keysIn = (schema: Schema, path: string[] = [], above: string[] = []): [str
   if (!children.length) return [[path.join('.').replace('clusters.*.', ''), descriptions]]
   return children.flatMap(([name, child]) => keysIn(child, [...path, name], descriptions))
 }
-const KEYS = new Map(keysIn(inventory.json))
+// `jobs` changes no cluster.
+const KEYS = new Map(keysIn(inventory.json).filter(([key]) => !key.startsWith('jobs.')))
 const keyOf = ({ key }: Row) => key.replace(/^(members|loadBalancers|access)\.\w+/, '$1.*')
 const EXAMPLE = textOf('hosts.example.yaml').replace(/\n *# /g, ' ')
 

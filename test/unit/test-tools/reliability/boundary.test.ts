@@ -90,8 +90,8 @@ test('a boundary names its host', () => {
 
 test('each runbook that is not read-only has a scenario with kills on lab hosts', async () => {
   const scenarios = GROUPS.flatMap(group => group.scenarios)
-  // all.ts changes hosts only through other runbooks, and init.ts changes none.
-  const covered = ['all', 'init', ...scenarios.flatMap(({ books }) => books)]
+  // all.ts changes hosts only through other runbooks, and init.ts and 20-jobs.ts change none.
+  const covered = ['all', 'init', '20-jobs', ...scenarios.flatMap(({ books }) => books)]
   for (const file of readdirSync(`${ROOT}runbooks`).filter(file => file.endsWith('.ts'))) {
     const { readOnly } = (await import(`${ROOT}runbooks/${file}`)).default
     assert.ok(
