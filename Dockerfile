@@ -20,4 +20,4 @@ RUN usermod --uid "$USER_ID" node \
  && echo 'User root' >/etc/ssh/ssh_config.d/etcd-runbooks.conf
 USER $USER_ID
 ENV PATH=/etcd-runbooks/bin:$PATH
-CMD ["zx", "--help"]
+CMD ["etcd-runbooks", "--help"]

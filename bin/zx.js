@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // Starts zx, and compiles a TypeScript file.
-// Lists the runbooks if the script is missing. Refuses options before a TypeScript file.
+// Lists the runbooks if the script is missing. Refuses options that would not reach the script.
 // An old Node must reach the version check. So this file has an extension, and the two commands are links to it. npm packs no links.
 const { existsSync, readFileSync } = await import('node:fs')
 const { relative } = await import('node:path')
@@ -23,10 +23,15 @@ for (const [name, version] of Object.entries(dependencies)) {
     stop(`The npm package ${name} ${version} is not installed.\nRun this in ${PROJECT}:\nnpm ci`)
 }
 
-const { argv, main } = await import('zx/cli')
-const { scriptOf } = await import('./scripts.js')
+const { fixPreferLocal, hasOnlyZxOptions, misplacedOptions } = await import('./options.js')
+const { isFile, scriptOf } = await import('./scripts.js')
 
 const words = process.argv.slice(2)
+// zx reads the arguments during its import.
+process.argv.splice(2, Infinity, ...fixPreferLocal(words))
+const { argv, main } = await import('zx/cli')
+process.argv.splice(2, Infinity, ...words)
+
 if (argv.version && !argv.help && words.length === 1) {
   console.log(`etcd-runbooks ${packageIn(root).version}`)
   process.exit()
@@ -52,20 +57,26 @@ const describe = error => {
 try {
   const [given] = argv._.map(String)
   const found = given && scriptOf(given)
-  if (found && !argv.eval && words[0] === given) argv._[0] = process.argv[2] = found
-  // zx may have taken the script for the value of an option, as in `zx --dry-run runbooks/all.ts`.
-  const named = words.find(word => /^[^-].*\.[mc]?[jt]s$/.test(word))
-  if (/^-./.test(words[0]) && named?.endsWith('.ts')) runInstead('refuse-options', named)
-  else if (/^-./.test(words[0]) && found && found !== given && !argv.eval) runInstead('refuse-options', given)
+  const misplaced = misplacedOptions(words, argv._)
+  if (misplaced) runInstead('refuse-options', JSON.stringify(misplaced))
   else if (argv.help) runInstead('list-runbooks', '')
   else {
     // A script may also come from standard input.
-    if (!given && !argv.repl && !argv.version && !process.stdin.isTTY)
+    if (!given && !argv.repl && hasOnlyZxOptions(words) && !process.stdin.isTTY)
       argv.eval ||= (await (await import('zx')).stdin()).trim()
     if (argv.version || (!argv.repl && !argv.eval && !found))
       runInstead('list-runbooks', given && !argv.version ? given : words.join(' '))
+    else if (found && !argv.eval) argv._[0] = process.argv[process.argv.indexOf(given, 2)] = found
   }
   const [script] = argv._
+  // zx would replace the runbooks with whatever the registry has under their name.
+  if (
+    argv.install &&
+    /['"]etcd-runbooks['"/]/.test(argv.eval || (isFile(script) ? readFileSync(script, 'utf8') : ''))
+  )
+    stop(
+      '--install cannot install etcd-runbooks, which the script imports (exit 2).\nRemove --install, and add the other packages with npm install.',
+    )
   if (/^[^:]+\.m?ts$/.test(script) && !argv.eval) {
     const { registerBundle } = await import('./typescript.js')
     await registerBundle(script, Object.keys(dependencies))

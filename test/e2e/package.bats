@@ -54,3 +54,11 @@ example() { awk -v number="$1" '/^```$/ { code = 0 } code && n == number; /^```[
   installed_files | diff ../installed -
   run -1 grep -r -e "$LAB" -e SystemMaxUse=. node_modules/.cache
 }
+
+@test 'after another zx has taken the link, the command that etcd-runbooks prints repairs the cluster' {
+  ln -sf ../zx/build/cli.js node_modules/.bin/zx
+  on etcd2 systemctl stop etcd
+  run -1 npx --offline etcd-runbooks status
+  follow 'node_modules/.bin/etcd-runbooks 04-cluster'
+  node_modules/.bin/etcd-runbooks status
+}

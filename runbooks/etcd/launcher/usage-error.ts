@@ -6,13 +6,15 @@ import { terminal } from '../../../lib/output/terminal.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { launcher, locatePages } from './command-name.ts'
 
-/** `words` are all arguments of zx, and `at` is the position of the script. */
-export const optionsBeforeScript = (words: string[], at: number): Problem => {
+/** `words` are all arguments of zx, and `at` is the position of the script. By default, all words before it are `moved`. */
+export const optionsBeforeScript = (words: string[], at: number, moved?: number[]): Problem => {
   const zx = launcher('status').slice(0, -1)
-  const options = words.slice(0, at).filter(word => word !== '--')
+  const { kept = [], options = [] } = Object.groupBy(words.slice(0, at), (word, index) =>
+    word === '--' ? 'dropped' : (moved?.includes(index) ?? true) ? 'options' : 'kept',
+  )
   return usage('Options must come after the script', {
     because: 'earlier options go to zx, and do not reach the script',
-    next: command`${[...zx, words[at]!, ...options, ...words.slice(at + 1)]}`,
+    next: command`${[...zx, ...kept, words[at]!, ...options, ...words.slice(at + 1)]}`,
   })
 }
 

@@ -126,3 +126,10 @@ test('runs write only their compiled runbooks below node_modules, and use them a
     [],
   )
 })
+
+test('etcd-runbooks and its printed commands work after another zx has taken the link', () => {
+  shell('ln -sf ../zx/build/cli.js node_modules/.bin/zx')
+  const [, meant] = shell('npx --offline etcd-runbooks statsu').output.split('\n')
+  assert.equal(meant, 'node_modules/.bin/etcd-runbooks status')
+  assert.ok(shell(`${meant} --help`).output.startsWith(`Usage: ${meant} `))
+})

@@ -30,6 +30,7 @@ const cases: [how: string, cwd: string, started: string, env: NodeJS.ProcessEnv,
   ['a stock zx elsewhere', outside, stock, { PATH: stock }, `zx ${root}${STATUS}`],
   ['npx', root, cache, { PATH: cache, ...npx }, `npx zx ${STATUS}`],
   ['npx --prefix', outside, cache, { PATH: cache, ...npx }, `${own}/zx ${STATUS}`],
+  ['a script of a stock npx zx', root, own, { PATH: stock, ...npx }, `bin/zx ${STATUS}`],
   ['npm run', root, cache, { PATH: cache, npm_command: 'run-script' }, `bin/zx ${STATUS}`],
 ]
 for (const [how, cwd, started, env, expected] of cases)

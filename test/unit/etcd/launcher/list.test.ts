@@ -48,6 +48,15 @@ test('a script that does not exist is exit 2 with the one that was meant, and th
   }
 })
 
+test('a part of a name finds its runbook, and an unrelated word finds none', () => {
+  for (const [word, meant] of Object.entries({
+    certificats: '12-rotate-certificates',
+    4: '04-cluster',
+    nope: undefined,
+  }))
+    assert.equal(/mean:\nzx runbooks\/(.*)\.ts/.exec(zx([word]).stderr)?.[1], meant)
+})
+
 test('custom scripts run from standard input and from arguments', () => {
   assert.equal(zx([], 'console.log(await $`echo hello`.text())').stdout, 'hello\n\n')
   assert.equal(zx(['-e', 'console.log(argv._)', 'a']).stdout, "[ 'a' ]\n")
@@ -68,7 +77,7 @@ test('a name starts its runbook, and never a file or a directory with that name'
     ['zx.js 04-cluster --help', /^Usage: \S+ runbooks\/04-cluster\.ts /],
     ['etcd-runbooks mine', /^mine\n$/],
     ['zx backup', /^There is no script backup .*\n.*08-backup\.ts\n/],
-    ['etcd-runbooks deploy', /^There is no script deploy /],
+    ['etcd-runbooks deploy', /^There is no script deploy .*write \.\/deploy\n/s],
     ['zx deploy', /^the file\n$/],
   ] as const) {
     const [program, ...words] = line.split(' ')

@@ -9,11 +9,15 @@ import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
 const cwd = temporaryFolder()
-const scripts = { apply: `"${root}bin/zx" runbooks/04-cluster.ts --yes` }
+const scripts = {
+  apply: `"${root}bin/zx" runbooks/04-cluster.ts --yes`,
+  'by-name': 'etcd-runbooks 04-cluster',
+}
 writeFileSync(join(cwd, 'package.json'), JSON.stringify({ scripts }))
 writeFileSync(join(cwd, '.npmrc'), 'yes=false\n')
 mkdirSync(join(cwd, 'node_modules/.bin'), { recursive: true })
 symlinkSync(`${root}bin/zx`, join(cwd, 'node_modules/.bin/zx'))
+symlinkSync(`${root}bin/zx`, join(cwd, 'node_modules/.bin/etcd-runbooks'))
 
 const npmRun = (words: string) =>
   spawnSync('npm', ['run', 'apply', ...words.split(' ')], { cwd, encoding: 'utf8' })
@@ -33,6 +37,8 @@ test('npm can have its own options, and passes the options after --', () =>
 
 const LINES = [
   ['npx --dry-run zx runbooks/04-cluster.ts', /npm has taken --dry-run/],
+  ['npm exec etcd-runbooks 04-cluster -n', /npm has taken -n/],
+  ['npm run by-name -n', /npm has taken -n/],
   ['npx --json zx runbooks/04-cluster.ts', /npm has taken --json/],
   ['npm exec zx runbooks/12-rotate-certificates.ts --ca client', /npm has taken --ca/],
   ['npm exec zx runbooks/04-cluster.ts -n', /npm has taken -n/],

@@ -48,8 +48,59 @@ for (const before of sampleOf(['--dry-run', '-n', '-v', '-l etcd1 -i hosts.yaml'
   test(`bin/zx refuses ${before} before the script, although zx would not start that script`, () =>
     assertCorrected(OWN, before, 'runbooks/all.ts'))
 
-test('bin/zx refuses options before a script that is not a runbook', () =>
-  assertCorrected(OWN, '--verbose', 'test/lab/lab.ts', ' --help'))
+const team = temporaryFolder()
+const SHOW =
+  'console.log(JSON.stringify([argv, $.quiet, $.verbose, $.cwd, $.shell, $.prefix, $.preferLocal, process.env.A]))'
+for (const [name, text] of Object.entries({
+  'package.json': '{ "type": "module" }',
+  '.env': 'A=1',
+  deploy: SHOW,
+  'deploy.ts': SHOW,
+  'mine.ts':
+    "import { runbook } from 'etcd-runbooks'\nrunbook(import.meta, { title: 'Mine' }, async () => {})",
+  'kit.ts': "import 'etcd-runbooks'",
+}))
+  writeFileSync(join(team, name), text)
+const inTeam = ([zx]: string[], line: string) => {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [root + zx, ...line.split(' ')], {
+    cwd: team,
+    // No test may reach a registry.
+    env: { ...env, npm_config_offline: 'true' },
+    input: 'console.log("input")',
+    encoding: 'utf8',
+  })
+  return { status, output: stdout + stderr }
+}
+
+const ZX_LINES = [
+  '--quiet deploy.ts all --dry-run',
+  `--verbose --cwd ${team} --env .env deploy.ts runbooks/all.ts`,
+  '--shell /bin/sh --prefix=: -l -i deploy.ts -- a',
+  '--ext ts deploy status',
+  '--eval console.log(argv._) deploy.ts',
+]
+for (const line of sampleOf(ZX_LINES, 3))
+  test(`a script that is not a runbook runs as with a plain zx: ${line.replace(team, 'DIRECTORY')}`, () =>
+    assert.deepEqual(inTeam(OWN, line), { ...inTeam(PLAIN, line), status: 0 }))
+
+test('--prefer-local does not take the script for its directory', () =>
+  assert.match(
+    inTeam(OWN, '--env .env --prefer-local deploy.ts -l deploy').output,
+    /"l":"deploy".*true,"1"\]/,
+  ))
+
+for (const [line, expected] of [
+  ['--quiet --dry-run deploy.ts a', ' zx --quiet deploy.ts --dry-run a\n'],
+  ['-e a=1 mine.ts', ' zx mine.ts -e a=1\n'],
+  ['--cluster all --dry-run status', ' zx status --cluster all --dry-run\n'],
+  ['--dry-run runbooks/statsu.ts', 'Did you mean:\nzx runbooks/status.ts\n'],
+  ['--install kit.ts', '--install cannot install etcd-runbooks'],
+] as const)
+  test(`bin/zx refuses ${line}`, () => {
+    const { status, output } = inTeam(OWN, line)
+    assert.equal(status, 2)
+    assert.ok(output.includes(expected), output)
+  })
 
 test('the refusal is an event if --json is before the script', () => {
   for (const zx of sampleOf([OWN, PLAIN], 2))
@@ -57,7 +108,7 @@ test('the refusal is an event if --json is before the script', () => {
 })
 
 test('options without a script are exit 2', () => {
-  for (const line of sampleOf(['--dry-run', '--dry-run all', '--version 3.6'], 3)) {
+  for (const line of sampleOf(['--dry-run', '--limit etcd1', '--version 3.6'], 3)) {
     const { status, stderr } = start(OWN, line)
     assert.equal(status, 2)
     assert.ok(stderr.startsWith(`There is no script in ${line} `), stderr)
