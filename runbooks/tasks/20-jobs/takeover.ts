@@ -11,7 +11,7 @@ import { FAILED } from './units.ts'
 
 const OLD_DIRECTORY = '/srv/etcd'
 const OLD_MESSAGE = `ExecStart=/bin/sh -c 'journalctl --sync; journalctl -o cat -n 100 -u %i | mail -s "%i failed on %H" `
-const OLD_WINDOW = /(?<=^ExecStart=.*defragment-between\.sh ).*/gm
+const OLD_WINDOW = /(?<=\/defragment-between\.sh ).*/g
 
 /** The start of the SHA-256 of each file's settings. */
 const OLD_FILES: Record<string, string> = {
@@ -105,9 +105,10 @@ export const planTakeover = (installed: Installed[], settings: JobSettings, adop
   const unknown = [...old.map(withoutKnownEdits), ...scripts].filter(file => !isOriginal(file))
 
   const missing = edits.filter(({ keys }) => keys.every(key => settings[key] === undefined))
-  const replaced = edits.filter(
-    edit => !missing.includes(edit) && settings[edit.keys[0]!] !== edit.value && edit.value,
-  )
+  const replaced = edits.filter(edit => {
+    const chosen = settings[edit.keys[0]!]
+    return !missing.includes(edit) && (edit.value ? chosen !== edit.value : !chosen)
+  })
   const lines = missing.map(({ keys: [key], value }) => paste(`  ${key}: ${value ?? 'COMMAND'}`))
   const problems: (Problem | false)[] = [
     missing.length > 0 &&

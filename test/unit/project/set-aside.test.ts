@@ -33,6 +33,7 @@ test('no other script or advice has an mv of data', () => {
     'runbooks/tasks/10-upgrade/checks.ts', // a CRL
     'runbooks/tasks/11-members/plan.ts', // the manifest of a pod
     'runbooks/tasks/11-members/replace.ts', // settings and marker files
+    'runbooks/tasks/20-jobs/units.ts', // a unit
   ])
 })
 
