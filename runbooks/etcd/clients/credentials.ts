@@ -55,8 +55,9 @@ export async function changeCredentials(run: Run, change: Change = {}): Promise<
 
   // 3. Deliver them, one node at a time. Each client is tested before and afterwards.
   const { restarted } = change
-  if (isIssued)
-    await deliverFolders(run, folders, { restarted, ending: end?.waitsFor === 'none' ? ending : [] })
+  const endingAnyway = end?.waitsFor === 'none' ? ending : []
+  if (isIssued && endingAnyway.length) await requireDelivery(run, endingAnyway)
+  if (isIssued) await deliverFolders(run, folders, { restarted, ending: endingAnyway })
 
   // 4. Verify that the nodes use them.
   if (isAwaited) await requireNodes(run, 'use their new files', end, await readNodes(cluster, ending), true)
@@ -140,6 +141,22 @@ const withoutTls = async (cluster: Cluster) =>
   serving(await inspect(cluster)).some(({ tlsPhase = 'plain' }) => tlsPhase === 'plain') &&
   refused('the members do not use TLS', { next: runbookCommand('all') })
 
+/** Why no node can get its files now. */
+const deliveryObstacle = async ({ cluster, options }: Run, folders: ClientFolder[]) => {
+  const obstacle = await firstFailure(
+    notServing(cluster),
+    !options.dryRun && [withoutTls(cluster), otherCas(cluster)],
+  )
+  const message = `Cannot deliver ${folderNames(cluster, folders)} yet: ${obstacle?.message}`
+  return obstacle && refused(message, { ...obstacle.details, state: 'the old credentials still work' })
+}
+
+/** An end that waits for no node still needs a delivery. Without one, it would lock out every node. */
+async function requireDelivery(run: Run, folders: ClientFolder[]) {
+  const obstacle = await deliveryObstacle(run, folders)
+  if (obstacle) await run.checkRealRun('Check that the delivery can start', obstacle)
+}
+
 async function deliverFolders(run: Run, all: ClientFolder[], options: Parameters<typeof deliver>[2]) {
   const { cluster, report } = run
   const chosen = new Set(all.map(({ user }) => user))
@@ -149,17 +166,8 @@ async function deliverFolders(run: Run, all: ClientFolder[], options: Parameters
     clientFolders(cluster).filter(({ user }) => chosen.has(user)),
   )
   if (!folders.length) return
-  const obstacle = await firstFailure(
-    notServing(cluster),
-    !run.options.dryRun && [withoutTls(cluster), otherCas(cluster)],
-  )
-  if (obstacle)
-    return report(
-      warning(`Cannot deliver ${folderNames(cluster, folders)} yet: ${obstacle.message}`, {
-        ...obstacle.details,
-        state: undefined,
-      }),
-    )
+  const obstacle = await deliveryObstacle(run, folders)
+  if (obstacle) return report(warning(obstacle.message, { ...obstacle.details, state: undefined }))
   // Also a node that cannot be read may have the credentials.
   const listed = (await readNodes(cluster, folders)).filter(({ node, folder }) => !retiredNode(node, folder))
   await recordNodes(

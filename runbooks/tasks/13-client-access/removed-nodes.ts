@@ -21,7 +21,7 @@ import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
 const RUNBOOK = '13-client-access'
 
 /** Returns the certificates that it has marked as revoked. */
-export async function retireRemovedNodes(run: Run): Promise<Recorded[]> {
+export async function retireRemovedNodes(run: Run<'now'>): Promise<Recorded[]> {
   const { cluster, options, agreeByName } = run
   const { leaving, returning } = await changedNodes(cluster)
   // With --yes alone, the delivery refuses these nodes.
@@ -43,7 +43,7 @@ export async function retireRemovedNodes(run: Run): Promise<Recorded[]> {
   return removed.length ? endAccess(run, removed) : []
 }
 
-async function endAccess(run: Run, nodes: RecordedNode[]): Promise<Recorded[]> {
+async function endAccess(run: Run<'now'>, nodes: RecordedNode[]): Promise<Recorded[]> {
   const { cluster, changeLocally, atEnd } = run
   const owners = describeNodes(nodes)
   const folders = clientFolders(cluster).filter(({ user }) => nodes.some(one => one.user === user))
@@ -62,7 +62,10 @@ async function endAccess(run: Run, nodes: RecordedNode[]): Promise<Recorded[]> {
   }
 
   const users = folders.map(({ user }) => user)
-  const question = `The certificates and the password that ${owners} has stop working permanently. The other nodes get new ones first. Revoke them?`
+  const others = run.options.own.has('now')
+    ? 'The other nodes are locked out until they have new ones.'
+    : 'The other nodes get new ones first.'
+  const question = `The certificates and the password that ${owners} has stop working permanently. ${others} Revoke them?`
   if (!(await confirmRemoval(run, { owners, question, runbook: RUNBOOK }))) return []
   const certificates = certificatesOf(cluster, users).filter(({ serial }) => !next.includes(serial))
   await changeLocally(`Revoke the credentials of ${owners}`, () => {

@@ -38,7 +38,7 @@ import { retireRemovedNodes } from './removed-nodes.ts'
  * Asks, and then marks certificates as revoked in the PKI directory. So a killed run resumes without a question.
  * Returns the entries that a dry run has not written there.
  */
-export async function retireCertificates(run: Run<'revoke-unlisted'>): Promise<Recorded[]> {
+export async function retireCertificates(run: Run<'revoke-unlisted' | 'now'>): Promise<Recorded[]> {
   const { cluster, options, agree, changeLocally } = run
   const unowned = await unownedCertificates(await inspect(cluster))
   const removed = await retireRemovedClients(run, unowned)

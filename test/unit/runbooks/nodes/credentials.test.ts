@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { changeCredentials } from '../../../../runbooks/etcd/clients/credentials.ts'
 import type { Settings } from '../../../reliability/features/world.ts'
 import { commandsOf, sampleOf } from '../../simulation/kill.ts'
 import { breakAnyway, rejectNewFiles, UNITS } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
-import { ACCESS, assertUnharmed, type NodeName, type Site, siteAt } from './fixture.ts'
+import { ACCESS, assertUnharmed, type NodeName, SETTINGS, type Site, siteAt } from './fixture.ts'
 
 import { billingOn, CERTIFICATE, failsStatus, isRevoked, lockedOut, NAME, PG_CERTIFICATE } from './logins.ts'
 
@@ -73,6 +74,20 @@ describe('A revocation', () => {
       'app1 restart billing',
       'app2 restart billing',
     ])
+  })
+
+  test('ends nothing if no delivery can start', async () => {
+    const s = await siteAt()
+    for (const last of [12, 13]) s.switchOff(`10.0.0.${last}`)
+    const end = { waitsFor: 'none', work: async () => assert.fail('the old credentials have ended') } as const
+    await assert.rejects(
+      s.w.run(
+        run => changeCredentials(run, { issue: async () => {}, end }),
+        ['--limit', 'etcd1'],
+        s.inventory(SETTINGS),
+      ),
+      { exit: 5, message: /Cannot deliver .* no member is serving/ },
+    )
   })
 
   test('is not stopped by keys that the client has written', async () => {

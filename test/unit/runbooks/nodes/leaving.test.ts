@@ -94,6 +94,17 @@ describe('A node that leaves', () => {
     assert.ok(!acceptsLogin(s, s.textOn('pg2', PATRONI_FILE)))
   })
 
+  test('is asked for with the order that the run takes', async () => {
+    for (const [command, order] of [
+      [NAME, /get new ones first/],
+      [`${NAME} --now`, /locked out until/],
+    ] as const) {
+      const s = await siteAt()
+      await s.run(command, billingOn('app1'))
+      assert.match(s.w.askedByName[0]!, order)
+    }
+  })
+
   test('changes nothing in a dry run, which names the restarts', async () => {
     const s = await siteAt()
     await s.run(`${ACCESS} --dry-run`, ONLY_PG1)
