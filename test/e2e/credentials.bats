@@ -48,8 +48,7 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
 
 @test 'H12: a revocation delivers first, and each node keeps writing' {
   is_accepted "$OLD"
-  revoke_shop
-  run -0 runbook 13-client-access --yes
+  run -0 runbook 13-client-access --revoke shop --yes
   kept_writing "${NODES[@]}"
   [[ $output == *'Deliver the files of shop to etcd1'*'Update the certificate revocation list'* ]]
   run ! is_accepted "$OLD"
@@ -57,12 +56,13 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
 }
 
 @test 'after a kill, each node keeps writing, and status fails until the revocation is finished' {
-  revoke_shop
-  kill_in_delivery lb2 13-client-access --yes
+  kill_in_delivery lb2 13-client-access --revoke shop --yes
   has_certificate etcd1 "$OLD/shop.crt"
   run -1 runbook status
   [[ $output == *[Rr]evo*13-client-access* ]]
-  run -0 runbook 13-client-access --yes --wait 5m
+  issued=$(<"$FOLDER/shop.crt")
+  run -0 runbook 13-client-access --revoke shop --yes --wait 5m
+  [ "$(<"$FOLDER/shop.crt")" = "$issued" ]
   kept_writing "${NODES[@]}"
   run ! is_accepted "$OLD"
   all_work
@@ -71,10 +71,9 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
 
 @test 'a full disk does not stop a revocation, and only that node is locked out' {
   fill_disk lb1
-  revoke_shop
-  run -1 runbook 13-client-access --yes
+  run -1 runbook 13-client-access --revoke shop --yes
   kept_writing lb2 etcd1
-  [[ $output == *"$FILES on $(address lb1)"*'space is left'* ]]
+  [[ $output == *"$FILES on $(address lb1)"*'space is left'*'resume with this one'*13-client-access.ts* ]]
   run ! is_accepted "$OLD"
   works lb2 etcd1
   free_disk lb1
@@ -83,8 +82,7 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
 }
 
 @test '--now revokes before the first delivery' {
-  revoke_shop
-  run -0 runbook 13-client-access --yes --now
+  run -0 runbook 13-client-access --revoke shop --yes --now
   [[ ${output%%Deliver the files*} == *'Update the certificate revocation list'* ]]
   run ! is_accepted "$OLD"
   all_work
@@ -135,13 +133,13 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
 }
 
 @test 'a new password reaches the nodes through a second user, also after a kill' {
-  rm "$FOLDER/password"
-  kill_in_delivery lb2 13-client-access --yes
+  kill_in_delivery lb2 13-client-access --new-password shop --yes
   [ "$(users)" = 'shop shop+next' ]
   [ "$(login_on lb1), $(login_on etcd1)" = 'shop+next password.next, shop password' ]
   on lb1 cat $FILES/password.next | cmp - "$FOLDER/password"
   is_accepted "$OLD"
-  run -0 runbook 13-client-access --yes --wait 5m
+  run -0 runbook 13-client-access --new-password shop --yes --wait 5m
+  cmp "$OLD/shop.crt" "$FOLDER/shop.crt"
   kept_writing "${NODES[@]}"
   [ "$(users)" = shop ]
   for node in "${NODES[@]}"; do
@@ -155,15 +153,31 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
 
 @test 'the old password stays valid while a working node has a full disk' {
   fill_disk lb1
-  rm "$FOLDER/password"
-  run -1 runbook 13-client-access --yes
+  run -1 runbook 13-client-access --new-password shop --yes
+  cmp "$OLD/password" "$FOLDER/password"
   [[ $output == *"$FILES on $(address lb1)"*'space is left'*'old passwords still work'* ]]
   is_accepted "$OLD"
   free_disk lb1
-  run -0 runbook 13-client-access --yes
+  run -0 runbook 13-client-access --new-password shop --yes
   kept_writing "${NODES[@]}"
   run ! is_accepted "$OLD"
   all_work
+}
+
+@test '--revoke ends the certificate and the password, and each node keeps writing' {
+  run -10 runbook 13-client-access --revoke shop --dry-run
+  diff -r "$OLD" "$FOLDER"
+  run -0 runbook 13-client-access --revoke shop --yes
+  kept_writing "${NODES[@]}"
+  cp -r "$OLD" "$OLD.password"
+  cp "$FOLDER/password" "$OLD"
+  run ! is_accepted "$OLD"
+  cp "$FOLDER"/shop.{crt,key} "$OLD.password"
+  run ! is_accepted "$OLD.password"
+  is_accepted "$FOLDER"
+  all_work
+  unchanged 13-client-access
+  run -0 runbook status
 }
 
 @test 'a node that leaves loses its access in the same run, and an old inventory does not give it back' {

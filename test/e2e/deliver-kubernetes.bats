@@ -109,10 +109,10 @@ printed_flags() { printed '--etcd-[a-z]+=' | sort -u; }
   runbook 05-pki </dev/null
   openssl x509 -checkend 1900000 -in "$FOLDER/production.crt"
   has_folder
-  mkdir -p "$FOLDER/../../revoked" && cp "$FOLDER/production.crt" "$FOLDER/../../revoked"
-  runbook 13-client-access --yes
+  cp "$FOLDER/production.crt" "$BATS_TEST_TMPDIR"
+  runbook 13-client-access --revoke production --yes
   has_folder
-  run ! cmp "$FOLDER/production.crt" "$FOLDER/../../revoked/production.crt"
+  run ! cmp "$FOLDER/production.crt" "$BATS_TEST_TMPDIR/production.crt"
   [ "$(apiserver_pids)" = "$before" ]
   has_always_served
 }

@@ -251,8 +251,7 @@ nightly_job() {
   runbook 08-backup --now
   fault kill lb1
   cp -r "$FOLDER" "$BATS_TEST_TMPDIR/old"
-  revoke_shop
-  run -3 runbook 13-client-access --yes
+  run -3 runbook 13-client-access --revoke shop --yes
   is_named
   run ! is_accepted "$BATS_TEST_TMPDIR/old"
 

@@ -44,22 +44,18 @@ is_refused() {
   holds
 }
 
-@test 'from a clone that is behind, “Revoke a certificate” warns at the fetch, and then revokes the current certificate' {
+@test 'from a clone that is behind, “Revoke a certificate” is refused, and after the fetch it revokes the current certificate' {
   cp -a pki behind
   # A colleague gives the client a new certificate.
   rm pki/main/access/billing/billing.key
   answered 13-client-access
   hand_out_folders
   keep_folder billing
-  rm -r pki && cp -a behind pki
-  run -0 answered 05-pki --fetch
-  [[ $output == *'Restore the CAs'* && $output != *'edits that restic lacks'* ]]
-
   rm -r pki && mv behind pki
   run -5 guide docs/certificates.md 'Revoke a certificate'
   [[ $output == *'is older than the cluster'*05-pki.ts*--fetch* ]]
   run -0 answered 05-pki --fetch
-  [[ $output == *'edits that restic lacks'*'repeat your edits'* ]]
+  [[ $output == *'Restore the CAs'* && $output != *'edits that restic lacks'* ]]
   guide docs/certificates.md 'Revoke a certificate'
   is_refused billing
   hand_out_folders

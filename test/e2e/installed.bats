@@ -101,7 +101,8 @@ haproxy_does() { on lb1 curl -s --unix-socket /run/haproxy/admin.sock "gopher://
   reports '✗ The certificate of the client shop has expired'
   advised 13-client-access
   reports '✗ The client shop may still use its old certificate, which has expired'
-  follow touch
+  [[ $output == *--handed-out\ shop* ]]
+  advised 13-client-access --handed-out shop
 }
 
 @test "authentication is off" {

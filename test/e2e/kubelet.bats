@@ -64,9 +64,9 @@ teardown() { note_failure; }
   at $KUBESPRAY_NODE sh -c "echo damaged >$(file_in_flag $KUBESPRAY_NODE key) && kill -KILL \$(pgrep -x kube-apiserver)"
   eventually 400 waits_for $KUBESPRAY_NODE 1m20s
   run -1 runbook status
-  mkdir -p pki/main/revoked && cp $FOLDER/kubernetes.crt pki/main/revoked
-  answered 13-client-access
-  run -1 cmp $FOLDER/kubernetes.crt pki/main/revoked/kubernetes.crt
+  cp $FOLDER/kubernetes.crt "$BATS_TEST_TMPDIR"
+  answered 13-client-access --revoke kubernetes
+  run -1 cmp $FOLDER/kubernetes.crt "$BATS_TEST_TMPDIR/kubernetes.crt"
   at $KUBESPRAY_NODE test ! -e /etc/kubernetes/pki/apiserver-etcd-client.crt
   control_plane_holds
 }

@@ -54,7 +54,7 @@ commands() { page_commands SECURITY.md 'When an operator leaves' "$1"; }
 # step STEP: runs its commands next to the inventory. The only member needs --allow-downtime.
 step() {
   local script
-  script=$(commands "$1" | sed "s|pki/demo|pki/$LAB|; s|^npx \(zx .*\)|$ROOT/bin/\1 --hosts $INVENTORY --yes --allow-downtime|")
+  script=$(commands "$1" | sed "s|^npx \(zx .*\)|$ROOT/bin/\1 --hosts $INVENTORY --yes --allow-downtime|")
   [ -n "$script" ] && (cd "${INVENTORY%/*}" && bash -ec "$script" </dev/null)
 }
 

@@ -68,10 +68,9 @@ restart_and_resume_patroni() {
 }
 
 @test "status fails while a new password locks vip-manager out" {
-  rm "$FOLDER/password"
-  run -5 runbook 13-client-access --yes --clients-updated
+  run -5 runbook 13-client-access --new-password "${FOLDER##*/}" --yes
   follow_on etcd1 'patronictl .* pause'
-  run -0 runbook 13-client-access --yes --clients-updated
+  run -0 runbook 13-client-access --new-password "${FOLDER##*/}" --yes
   restart_and_resume_patroni
 
   run -1 runbook status

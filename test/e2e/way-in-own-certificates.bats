@@ -61,8 +61,7 @@ is_safe() {
   at 13 systemctl stop etcd
   run -1 runbook status
   [[ $output == *'has the name of the user etcd-member-node1'* && $output != *'Authentication is off'* ]]
-  rm pki/main/access/reports/password
-  answered 13-client-access --clients-updated
+  answered 13-client-access --new-password reports
   at 13 systemctl start etcd
 
   cp -r "$CLIENTS/billing" leaked

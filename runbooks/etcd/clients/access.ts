@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { sync, textOf } from '../../../lib/resources/local-files.ts'
-import { listed } from '../../../lib/util/text.ts'
+import { listed, listedFew } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
 import { inspectCertificate } from '../pki/certificate.ts'
@@ -90,6 +90,13 @@ export const folderPaths = ({ inventory }: ClusterSpec, folders: ClientFolder[])
 export const folderNames = (cluster: ClusterSpec, folders: ClientFolder[]): string =>
   listed(folderPaths(cluster, folders))
 
+/** `billing and pg` */
+export const describeFolders = (folders: ClientFolder[]): string =>
+  listedFew(
+    folders.map(({ user }) => user),
+    50,
+  )
+
 /** The user that a client has while its own user gets a new password. No client can have a plus in its name. */
 export const secondUser = (user: string): string => `${user}+next`
 
@@ -121,6 +128,9 @@ export const hasRevokedCertificate = (
 /** While this marker file exists, no node that fails keeps the client's old password valid. */
 export const passwordMarker = ({ path, user }: ClientFolder): string =>
   join(path, `../.${user}.password-must-end`)
+
+/** This marker file exists from the question of --revoke until the old credentials have ended. */
+export const revocationMarker = ({ path, user }: ClientFolder): string => join(path, `../.${user}.revoking`)
 
 /** The certificates that clients have had, including revoked certificates. */
 export const recordedClients = (cluster: ClusterSpec) =>

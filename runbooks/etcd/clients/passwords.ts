@@ -18,10 +18,13 @@ import { readUsersAndRoles } from './users.ts'
 /** 192 random bits, as 48 hex digits. */
 export const newPassword = (): Secret => new Secret(randomBytes(24).toString('hex'))
 
+/** A killed run can leave only the previous folder. */
+export const passwordFile = (folder: ClientFolder): string =>
+  join((!existsSync(folder.path) && folder.previous().at(-1)) || folder.path, 'password')
+
 /** Undefined if the client has no password yet. @throws Problem exit 5 if the password has whitespace */
 export const passwordOf = (folder: ClientFolder): Secret | undefined => {
-  // A killed run can leave only the previous folder.
-  const file = join((!existsSync(folder.path) && folder.previous().at(-1)) || folder.path, 'password')
+  const file = passwordFile(folder)
   const password = existsSync(file) && decodeText(readFileSync(file), file).trim()
   if (!password) return
   if (!/\s/.test(password)) return new Secret(password)

@@ -121,7 +121,7 @@ const RESERVED = {
   'loses acknowledged writes when a machine stops. Remove it': 'unsafe-no-fsync',
   'enables the v2 API, which v3 permissions do not protect. Remove it': 'enable-v2 experimental-enable-v2v3',
   'is managed by the TLS runbooks. Remove it': 'cert-file key-file client-cert-file client-key-file',
-  'is managed by the runbooks. To revoke a certificate, move it to pki/<cluster>/revoked':
+  'is managed by the runbooks. To revoke a client, use 13-client-access.ts --revoke':
     'client-crl-file ClientTLSInfo PeerTLSInfo',
   'is managed by the TLS runbooks. Set your own CA under `pki`': 'trusted-ca-file',
   'is always on with TLS. Remove it': 'client-cert-auth',

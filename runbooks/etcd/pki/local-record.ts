@@ -15,21 +15,22 @@ import { certificatesIn, inspectCertificate, issuerAmong } from './certificate.t
 //   etcd1 10.0.0.11 SERIAL [local] [unconfirmed]
 //   load-balancer:lb1 SERIAL [local] [retired] [unconfirmed]
 //   client:billing SERIAL [retired]
+//   password:billing NUMBER
 //   ca:client FINGERPRINT [retired]
 
 /** The subdirectory of the PKI directory for revoked certificates. */
 export const REVOKED = 'revoked'
 /** The name of the record in the PKI directory. */
 export const LOCAL_RECORD = 'serials'
-/** The operator creates this marker file in a client's folder once the client uses that folder. */
+/** A client's folder has this marker file once the operator has confirmed that the client uses it. */
 export const HANDED_OUT = 'handed-out'
 
 export type Recorded = {
-  kind: 'member' | 'load-balancer' | 'client' | 'ca'
+  kind: 'member' | 'load-balancer' | 'client' | 'password' | 'ca'
   name: string
   /** Only for a member. */
   address?: string
-  /** In upper-case hexadecimal. For a CA it is the SHA-256 fingerprint. */
+  /** In upper-case hexadecimal. For a CA it is the SHA-256 fingerprint. For a password it is a random number. */
   serial: string
   /** The machine with this record has had the certificate. An earlier machine may have had the same name. */
   isLocal?: boolean
@@ -39,7 +40,7 @@ export type Recorded = {
 }
 
 const LINE =
-  /^(?:(load-balancer|client|ca):(\w[\w.@-]*)|([a-z\d][a-z\d-]*) ([\w:][\w.:-]*)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?( unconfirmed)?$/gm
+  /^(?:(load-balancer|client|password|ca):(\w[\w.@-]*)|([a-z\d][a-z\d-]*) ([\w:][\w.:-]*)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?( unconfirmed)?$/gm
 
 /** Skips unknown lines. Only the fingerprint of a CA can start with a zero byte. */
 export const parseRecord = (text = ''): Recorded[] =>

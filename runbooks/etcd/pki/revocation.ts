@@ -17,7 +17,8 @@ import { inspectCertificate } from './certificate.ts'
 import { CRL_DATE, decodeCrl, encodeCrl, serialsIn } from './crl.ts'
 import { clientCertificates, LOCAL_RECORD, localRecord, REVOKED, revokedLocally } from './local-record.ts'
 
-const installedSerials = async (host: Host): Promise<string[]> => {
+/** Serial numbers of the certificates that this host uses. */
+export const installedSerials = async (host: Host): Promise<string[]> => {
   const paths = [pair('client'), pair('server'), pair('peer')].map(({ certificate }) => certificate)
   const installed = await Promise.all([...paths, `${balancerSsl.pairDirectory}/tls.crt`].map(host.text))
   return installed.flatMap(pem => inspectCertificate(pem ?? '')?.serial ?? [])

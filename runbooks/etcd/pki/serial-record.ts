@@ -77,7 +77,7 @@ const tooLong = (host: Host) =>
   })
 
 /**
- * The records of all members and of the PKI directory, without CAs, and the certificates on the hosts and on `leaving`.
+ * The records of all members and of the PKI directory, without CAs and passwords, and the certificates on the hosts and on `leaving`.
  * Clients and retirements come only from the PKI directory, so a member cannot forge them.
  * @throws Problem exit 5 if the members have recorded too many certificates
  */
@@ -98,7 +98,9 @@ export const readSerialRecord = async (cluster: Cluster, leaving: Host[] = []): 
   const local = (attempt(() => localRecord(cluster)) ?? []).map(one =>
     one.kind === 'member' ? { ...one, isUnconfirmed: true } : one,
   )
-  return mergeRecords([...ofHosts, ...found.flat(), ...local]).filter(({ kind }) => kind !== 'ca')
+  return mergeRecords([...ofHosts, ...found.flat(), ...local]).filter(
+    ({ kind }) => kind !== 'ca' && kind !== 'password',
+  )
 }
 
 /** The CAs that the inventory and the PKI directory have now. */
@@ -125,7 +127,7 @@ export const recordCertificateSerials = async (
   { leaving = [] as Host[], planned = [] as Recorded[] } = {},
 ) => {
   const { cluster, hosts, options, ensure } = run
-  const cas = retiredCas(cluster)
+  const others = [...retiredCas(cluster), ...recordFile(cluster).filter(({ kind }) => kind === 'password')]
   const all = mergeRecords([...(await readSerialRecord(cluster, leaving)), ...planned])
   const shared = all.filter(({ kind }) => kind !== 'member')
   // If all machines are lost, only this directory knows which certificates they had.
@@ -135,7 +137,7 @@ export const recordCertificateSerials = async (
   const signed = localRecord(cluster)
     .filter(({ kind }) => kind === 'member')
     .map(one => (installed.has(`${one.name} ${one.serial}`) ? { ...one, isUnconfirmed: false } : one))
-  if (!options.dryRun) writeLocalRecord(cluster, [...shared, ...signed, ...currentCas(cluster), ...cas])
+  if (!options.dryRun) writeLocalRecord(cluster, [...shared, ...signed, ...currentCas(cluster), ...others])
   await saveRevocations(run)
 
   await ensure('Record the serial numbers on every host', reachable(hosts), async host => {
@@ -146,7 +148,7 @@ export const recordCertificateSerials = async (
       host.text(path),
     ])
     const ownSerials = new Set(own)
-    const entries = [...all, ...cas]
+    const entries = [...all, ...others]
       .map(one => ({ ...one, isLocal: ownSerials.has(one.serial) }))
       .filter(({ isLocal }) => isLocal || host.role === 'member')
     // A host's unknown lines cannot be checked, so they reach no other host.

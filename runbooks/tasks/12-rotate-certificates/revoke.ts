@@ -69,7 +69,7 @@ export async function revokeReplacedCertificates(run: Run) {
     await report(
       notice(`This run does not revoke the earlier certificates of ${ownersOf(kept)} from another tool`, {
         because: 'clients may share them',
-        next: 'to end their access, see “Revoke a certificate” in docs/certificates.md',
+        next: 'to end their access, see “Certificates of hosts” in docs/certificates.md',
       }),
     )
   if (!due.length) return

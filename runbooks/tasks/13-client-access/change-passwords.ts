@@ -1,4 +1,4 @@
-import { existsSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -18,32 +18,39 @@ import { notCurrent } from '../../etcd/clients/nodes/ready.ts'
 import { acceptsPassword, addUser } from '../../etcd/clients/passwords.ts'
 import { readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { endWatches, markOpenWatches } from '../../etcd/service/revoke.ts'
+import { passwordMustEnd } from './end-access.ts'
+import type { NewPasswords } from './new-passwords.ts'
 import { allUsers, type UserResource } from './user-resources.ts'
 
 // An etcd user has one password. So the nodes log in as a second user with the new password, until their own user has it too.
 
-/** Whether a node has left this client. Its password must then end, and the operator has agreed to that. */
-export const passwordMustEnd = (folder: ClientFolder): boolean => existsSync(passwordMarker(folder))
-
-export async function changePasswords(run: Run, member: Host, folders: ClientFolder[]) {
+export async function changePasswords(run: Run, member: Host, folders: ClientFolder[], asked: NewPasswords) {
   const { urgent = [], usual = [] } = Object.groupBy(folders, one =>
     passwordMustEnd(one) ? 'urgent' : 'usual',
   )
-  await throughSecondUsers(run, member, urgent, true)
+  await throughSecondUsers(run, member, urgent, asked, true)
   if (!run.options.dryRun)
     for (const one of clientFolders(run.cluster)) rmSync(passwordMarker(one), { force: true })
-  await throughSecondUsers(run, member, usual, false)
+  await throughSecondUsers(run, member, usual, asked, false)
   await deleteSecondUsers(run, member)
 }
 
-async function throughSecondUsers(run: Run, member: Host, folders: ClientFolder[], mustEnd: boolean) {
+async function throughSecondUsers(
+  run: Run,
+  member: Host,
+  folders: ClientFolder[],
+  asked: NewPasswords,
+  mustEnd: boolean,
+) {
   if (!folders.length) return
   await changeCredentials(run, {
     folders,
-    issue: () =>
-      run.ensure('Create second users with the new passwords', [member], () =>
+    issue: async () => {
+      await asked.write(folders)
+      await run.ensure('Create second users with the new passwords', [member], () =>
         folders.filter(({ access }) => usesGateway(access)).map(folder => withSecondUser(folder, mustEnd)),
-      ),
+      )
+    },
     end: {
       waitsFor: mustEnd ? 'none' : 'working',
       state: 'the old passwords still work. To end them although that locks a node out, add --now',

@@ -97,7 +97,7 @@ function notPrepared(found: Found[]) {
   })
 }
 
-/** Refuses to replace the passwords of these folders without nodes, if the lockout would harm their program. */
+/** Refuses to end the credentials of these folders without nodes, if the lockout would harm their program. */
 export async function harmOfLockout(member: Host, folders: ClientFolder[]): Promise<Problem | undefined> {
   const found = await Promise.all([...new Set(folders.map(programOf))].map(({ find }) => find?.(member)))
   const problem = found.map(one => one?.notReady?.(folders)).find(Boolean)

@@ -1,20 +1,16 @@
-import { rmSync } from 'node:fs'
-import { join } from 'node:path'
 import { notice, refused, stopIf } from '../../../lib/errors/problem.ts'
-import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listedFew } from '../../../lib/util/text.ts'
-import { certificatesOf, clientFolders, passwordMarker, usesGateway } from '../../etcd/clients/access.ts'
-import { providedClientPair } from '../../etcd/clients/folder.ts'
+import { clientFolders } from '../../etcd/clients/access.ts'
 import {
   changedNodes,
   describeNodes,
   type RecordedNode,
   recordNodes,
 } from '../../etcd/clients/nodes/record.ts'
-import { inspectCertificate } from '../../etcd/pki/certificate.ts'
-import { type Recorded, retire } from '../../etcd/pki/local-record.ts'
+import type { Recorded } from '../../etcd/pki/local-record.ts'
 import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
+import { endingCertificates, filesWithOldKey, retireCredentials } from './end-access.ts'
 
 // All nodes of a client share its credentials. So when one leaves, the others get new credentials, and the old ones end.
 
@@ -47,15 +43,11 @@ async function endAccess(run: Run<'now'>, nodes: RecordedNode[]): Promise<Record
   const { cluster, changeLocally, atEnd } = run
   const owners = describeNodes(nodes)
   const folders = clientFolders(cluster).filter(({ user }) => nodes.some(one => one.user === user))
-  const provided = folders.map(folder => providedClientPair(cluster, folder)?.file)
-  const next = provided.map(file => file?.certificates[0]?.serialNumber)
-  const shared = provided.filter(
-    (file, at) => file && next[at] === inspectCertificate(textOf(folders[at]!.certificate) ?? '')?.serial,
-  )
+  const shared = filesWithOldKey(cluster, folders)
   if (shared.length) {
     const refusal = refused(`${owners} keeps its access, because the other nodes have the same certificate`, {
       state: 'all other steps are done',
-      next: `replace ${listedFew(shared.map(file => file!.shown))} with a new certificate for a new key. Then run this again`,
+      next: `replace ${listedFew(shared)} with a new certificate for a new key. Then run this again`,
     })
     atEnd(() => stopIf(refusal))
     return []
@@ -67,14 +59,10 @@ async function endAccess(run: Run<'now'>, nodes: RecordedNode[]): Promise<Record
     : 'The other nodes get new ones first.'
   const question = `The certificates and the password that ${owners} has stop working permanently. ${others} Revoke them?`
   if (!(await confirmRemoval(run, { owners, question, runbook: RUNBOOK }))) return []
-  const certificates = certificatesOf(cluster, users).filter(({ serial }) => !next.includes(serial))
-  await changeLocally(`Revoke the credentials of ${owners}`, () => {
-    retire(cluster, certificates)
-    for (const folder of folders.filter(({ access }) => usesGateway(access))) {
-      replaceFile(passwordMarker(folder), '', 0o600)
-      rmSync(join(folder.path, 'password'), { force: true })
-    }
-  })
+  const certificates = endingCertificates(cluster, folders)
+  await changeLocally(`Revoke the credentials of ${owners}`, () =>
+    retireCredentials(cluster, folders, certificates),
+  )
   await run.report(
     run.options.dryRun &&
       notice(

@@ -14,9 +14,11 @@ import { fitsCommandLine, isAuthEnabled } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { endWatches, markOpenWatches } from '../../etcd/service/revoke.ts'
 import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
-import { deleteSecondUsers, passwordMustEnd } from './change-passwords.ts'
+import { deleteSecondUsers } from './change-passwords.ts'
+import { passwordMustEnd } from './end-access.ts'
 import { harmOfLockout, needsPassword } from './lockout.ts'
 import { confirmLosses, lossesOf } from './losses.ts'
+import type { NewPasswords } from './new-passwords.ts'
 import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
 
 // The steps that change users and roles. Their commands are in user-resources.ts.
@@ -51,13 +53,14 @@ type Update = {
   isRestored: boolean
   /** The clients that the inventory lacks. The operator has agreed to their losses. */
   agreed: string[]
+  newPasswords?: NewPasswords
 }
 
 /** Returns the clients with nodes whose old password still works: see `changePasswords`. */
 export async function updateUsers(
   run: Run<'clients-updated' | 'revoke-unlisted' | 'now'>,
   member: Host,
-  { isRestored, agreed }: Update,
+  { isRestored, agreed, newPasswords }: Update,
 ): Promise<ClientFolder[]> {
   const { cluster, options, check, ensure, report } = run
   // While authentication is off, users and roles give no access.
@@ -68,8 +71,11 @@ export async function updateUsers(
   if (withPassword.length || withOldPassword.length || clientFolders(cluster).some(formerPassword))
     await check('Check that sudo logs no password', passwordWouldBeLogged(member))
   const rejected = isRestored ? undefined : await withRejectedPassword(member)
-  const replaced = withPassword.filter(({ user }) => rejected?.has(user))
-  const isAsked = (folder: ClientFolder) => hasNodes(folder) && (!run.isIncluded || passwordMustEnd(folder))
+  const replaced = withPassword.filter(
+    one => rejected?.has(one.user) || (hasAuth && newPasswords?.isFor(one)),
+  )
+  const isAsked = (folder: ClientFolder) =>
+    passwordMustEnd(folder) || newPasswords?.isFor(folder) || (hasNodes(folder) && !run.isIncluded)
   if (!isRestored && !options.own.has('clients-updated'))
     await check(
       'Check that no password is replaced',
@@ -83,10 +89,17 @@ export async function updateUsers(
 
   const delivered = hasAuth && !isRestored && !isUrgent ? clientFolders(cluster).filter(hasNodes) : []
   const keepsFormer = await Promise.all(delivered.map(one => acceptsFormerPassword(member, one)))
-  const later = delivered.filter(({ user }, at) => rejected?.has(user) || keepsFormer[at])
+  const later = delivered.filter(({ user }, at) => replaced.some(one => one.user === user) || keepsFormer[at])
+  const immediate = withPassword.filter(
+    one => newPasswords?.isFor(one) && !later.some(({ user }) => user === one.user),
+  )
   const users = (host: Host) => allUsers(host, planned(run, agreed), undefined, later)
   const losses = [
     ...(hasAuth ? await lossesOf(member, await users(member)) : []),
+    ...(hasAuth ? immediate : []).map(folder => ({
+      user: folder.user,
+      what: `its password. It is locked out until ${hasNodes(folder) ? 'its nodes have' : 'you hand out'} the new one`,
+    })),
     ...withOldPassword.map(user => ({
       user,
       what: `${isRestored ? 'any password from the snapshot' : 'its password'}. Its certificate keeps working`,
@@ -101,6 +114,7 @@ export async function updateUsers(
     [...losses, ...lostLater],
     [...agreed, ...replaced.filter(passwordMustEnd).map(({ user }) => user)],
   )
+  await newPasswords?.write(immediate)
   if (losses.length) await markOpenWatches(run, member)
   await endCredentials(run, isUrgent ? replaced : [], true, () =>
     ensure('Update users and roles', [member], users),

@@ -61,7 +61,6 @@ kept_writing() {
 }
 
 due() { shorten_client shop 1800000; }
-revoke_shop() { mkdir -p "$FOLDER/../../revoked" && cp "$FOLDER/shop.crt" "$FOLDER/../../revoked"; }
 
 # is_accepted FOLDER: etcd accepts the credentials in this copy of the folder
 is_accepted() {

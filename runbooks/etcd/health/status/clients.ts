@@ -73,10 +73,7 @@ export function* expiringClients(cluster: ClusterSpec, now: Date): Findings {
       yield level(
         'replaced-certificate',
         `The client ${folder.user} may still use its old certificate, which ${expires}`,
-        [
-          `hand out ${folderNames(cluster, [folder])}: see docs/clients.md.`,
-          confirmHandOut(cluster, [folder]),
-        ],
+        [`hand out ${folderNames(cluster, [folder])}: see docs/clients.md.`, confirmHandOut([folder])],
       )
   }
 }

@@ -79,7 +79,7 @@ test('a replaced certificate fails the drift job in its last 30 days, until its 
       [exit, message],
       [1, `The client reports may still use its old certificate, which expires in ${days} days`],
     )
-    writeFileSync(/^touch (.*)/m.exec(adviceText(details.next))![1]!, '')
+    await w.run(access, /--handed-out \S+/.exec(adviceText(details.next))![0].split(' '))
     assert.equal(await w.run(all, ['--dry-run']), 0)
   }
 })

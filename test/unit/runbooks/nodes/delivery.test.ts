@@ -58,7 +58,7 @@ describe('A delivery', () => {
     assert.ok(s.textOn('app1', CERTIFICATE) !== old && hasCertificate(s, 'app1') && hasCertificate(s, 'app2'))
     assert.equal(s.textOn('pg1', '/etc/patroni/etcd/pg.crt'), s.inFolder('pg', 'pg.crt'))
     assert.deepEqual(s.w.asked, [])
-    assert.doesNotMatch(JSON.stringify(s.w.events), /Hand out|touch /)
+    assert.doesNotMatch(JSON.stringify(s.w.events), /Hand out|handed-out/)
   })
 
   test('restarts Patroni in a pause for a new password, the replica first. A dry run shows that', async () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, rmSync } from 'node:fs'
+import { cpSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { parseOptions } from '../../../../lib/cli/options.ts'
@@ -124,18 +124,28 @@ test('the advice to rename a server certificate includes the restart that the ga
   assert.match((await finding(w))!, /another common name.*05-pki.ts.*04-cluster.ts --restart$/s)
 })
 
+test('--revoke is refused while another client has the same certificate', async () => {
+  const w = await withClients()
+  w.demo.authentication = false
+  w.demo.access = { app: APP, twin: APP }
+  for (const name of readdirSync(w.from).filter(name => name.startsWith('app')))
+    cpSync(join(w.from, name), join(w.from, name.replace('app', 'twin')))
+  await w.run(access)
+  await w.provide('app', { commonName: 'app' }, { at: daysAgo(1) })
+  await assert.rejects(w.run(access, ['--revoke', 'app']), { exit: 5, message: /shares the certificate/ })
+})
+
 test('there, a revocation, a new password and the step after a restore still run', async () => {
   const w = await withOpenGateway()
-  const { directory } = w.demo.pki
-  mkdirSync(join(directory, 'revoked'))
-  cpSync(join(w.from, 'app.pem'), join(directory, 'revoked/app.pem'))
+  await assert.rejects(w.run(access, ['--revoke', 'app']), {
+    message: /app.pem still has the key that must end/,
+  })
   await w.provide('app', { commonName: 'app' }, { at: daysAgo(1) })
-  await w.run(access)
+  await w.run(access, ['--revoke', 'app'])
   assert.match(w.log.join('\n'), /put_file \S*revoked.crl/)
 
   const password = w.passwords.get('reports')
-  rmSync(join(directory, 'access/reports/password'))
-  await w.run(access, ['--clients-updated'])
+  await w.run(access, ['--new-password', 'reports'])
   assert.notEqual(w.passwords.get('reports'), password)
 
   for (const { name } of w.demo.members) w.write(name, restoredAccessMarker, '# Managed by etcd-runbooks')
