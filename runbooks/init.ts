@@ -15,6 +15,7 @@ import { FINGERPRINT } from '../lib/ssh/known-hosts.ts'
 import { repositoriesOf } from './etcd/backup/restic/credentials.ts'
 import { missingKnownHosts } from './etcd/backup/restic/host-keys.ts'
 import { createFiles, isMissing, NOTHING_WRITTEN } from './etcd/backup/restic/new-files.ts'
+import { selectClusters } from './etcd/inventory/cluster.ts'
 import { quoted } from './etcd/inventory/errors.ts'
 import { load } from './etcd/inventory/load.ts'
 import { type LocalRunbook, main } from './etcd/launcher/main.ts'
@@ -88,14 +89,14 @@ async function createMissingFiles(options: Options<string>, words: string[]): Pr
   return EXIT.done
 }
 
-function existingInventory({ hosts, cluster, own }: Options<string>) {
-  const ignored = cluster === undefined ? INVENTORY_OPTIONS.find(own.has) : 'cluster'
+function existingInventory({ hosts, cluster = 'all', own }: Options<string>) {
+  const ignored = INVENTORY_OPTIONS.find(own.has)
   if (ignored)
     throw usage(`${hosts} exists, so --${ignored} would have no effect`, {
       because: 'init.ts never replaces a file',
       next: [`edit ${hosts}. Then create the secrets that it lacks:`, runbookCommand('init')],
     })
-  return { text: '', clusters: load(hosts), hasServer: true }
+  return { text: '', clusters: selectClusters(load(hosts), cluster), hasServer: true }
 }
 
 function fingerprintsIn({ own }: Options<string>): string[] {

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { nearest } from '../../../lib/errors/did-you-mean.ts'
-import { usage, warning } from '../../../lib/errors/problem.ts'
+import { runbookCommand, usage, warning } from '../../../lib/errors/problem.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command, quote } from '../../../lib/util/quote.ts'
 import { checkFleet } from './checks/fleet.ts'
@@ -75,9 +75,10 @@ const readText = (file: string): string => {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (!code) throw error
-    throw usage(
-      code === 'ENOENT' ? missingFile(file) : `${file} cannot be read (${code}): check its owner and mode`,
-    )
+    if (code !== 'ENOENT') throw usage(`${file} cannot be read (${code}): check its owner and mode`)
+    throw usage(missingFile(file), {
+      next: ['for production, write the inventory and its secrets with:', runbookCommand('init', '--help')],
+    })
   }
 }
 

@@ -37,11 +37,15 @@ const tasksOf = (cluster: ClusterSpec): Advice[] =>
     return tasks
   })
 
-export const printNextSteps = (clusters: ClusterSpec[], hasServer: boolean, { hosts }: Options): void => {
+export const printNextSteps = (
+  clusters: ClusterSpec[],
+  hasServer: boolean,
+  { hosts, cluster }: Options,
+): void => {
   for (const { message, brief } of clusters.flatMap(({ warnings }) => warnings))
     console.log(`! ${plain(locatePages(brief ?? message))}`)
   const hasRestic = clusters.some(({ backup }) => backup.elsewhere)
-  const all = typed(runbookCommand('all', clusters.length > 1 && ['--cluster', 'all']), { hosts, launcher })
+  const all = typed(runbookCommand('all'), { hosts, launcher, cluster: cluster ?? (clusters[1] && 'all') })
   const steps = [
     !hasServer &&
       `In ${hosts}, replace ${UNKNOWN_SERVER} with the address of your SFTP server, in both lines.`,

@@ -128,7 +128,7 @@ export const confirmNewRepositories = async (
   const question = `This directory lacks ${files}. New secrets do not work with an existing repository.\nType new if no backup has gone to ${names} yet:`
   if (hasTerminal && (await ask(question)) === 'new') return
   throw refused(`This directory lacks ${files}`, {
-    because: `${names} may exist already, and new secrets would not work there`,
+    because: `new secrets would not work if backups have already gone to ${names}`,
     next: [
       COPY_SECRETS,
       'Only if no backup has gone there yet, create new secrets:',

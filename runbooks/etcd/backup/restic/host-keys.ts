@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { Options } from '../../../../lib/cli/options.ts'
 import { prompter } from '../../../../lib/cli/prompts.ts'
@@ -9,7 +10,7 @@ import type { SshTarget } from '../../../../lib/ssh/target.ts'
 import { command } from '../../../../lib/util/quote.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { type Elsewhere, sftpServer } from '../../inventory/schema/elsewhere.ts'
-import { environmentOf, repositoriesOf } from './credentials.ts'
+import { repositoriesOf } from './credentials.ts'
 import {
   createFiles,
   isMissing,
@@ -127,16 +128,12 @@ export const missingKnownHosts = async (repositories: Elsewhere[], trust: Trust 
 /** For the `prepare` of a runbook that opens the repositories. A dry run uses temporary files. */
 export const ensureKnownHosts = async (cluster: ClusterSpec, { dryRun }: Pick<Options, 'dryRun'>) => {
   const { elsewhere } = cluster.backup
-  const lacking = repositoriesOf(cluster).filter(
-    one => sftpServer(one.repository) && isMissing(one.knownHostsFile!),
-  )
-  if (!elsewhere || !lacking.length) return
-  // A clone without secrets/ needs a copy of that directory, and no question.
-  environmentOf(elsewhere)
-  for (const file of await missingKnownHosts(lacking)) {
+  // A clone without the password needs a copy of secrets/, and no question.
+  const usable = repositoriesOf(cluster).filter(({ passwordFile }) => existsSync(passwordFile))
+  for (const file of await missingKnownHosts(usable)) {
     const path = dryRun ? join(scratchDirectory(), basename(file.path)) : file.path
     createFiles([{ ...file, path }])
-    for (const section of [elsewhere, elsewhere.pki])
+    for (const section of [elsewhere, elsewhere?.pki])
       if (section?.knownHostsFile === file.path) section.knownHostsFile = path
     console.error(`${dryRun ? 'Would create' : 'Created'} ${shown(file.path)}, which ${file.about}`)
   }
