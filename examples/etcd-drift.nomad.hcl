@@ -20,9 +20,7 @@ job "etcd-drift" {
         image   = "registry.example.com/etcd-runbooks"
         command = "sh"
         args = ["-c", <<-END
-          shard="$((NOMAD_ALLOC_INDEX + 1))/20"
-          zx runbooks/all.ts --dry-run --hosts /srv/etcd/hosts.yaml --cluster "$shard"; drift=$?
-          zx runbooks/status.ts --hosts /srv/etcd/hosts.yaml --cluster "$shard" && exit "$drift"
+          exec etcd-runbooks 20-jobs --run drift --hosts /srv/etcd/hosts.yaml --cluster "$((NOMAD_ALLOC_INDEX + 1))/20"
         END
         ]
         volumes = ["/srv/etcd:/srv/etcd", "/srv/etcd/ssh:/home/node/.ssh:ro"]

@@ -19,15 +19,12 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
       - run: npm ci && install -m 644 hosts.yaml /srv/etcd/hosts.yaml
       # If operators have their own pki/:
-      # - run: npx zx runbooks/05-pki.ts --fetch --cluster all --hosts /srv/etcd/hosts.yaml
+      # - run: node_modules/.bin/etcd-runbooks 05-pki --fetch --cluster all --hosts /srv/etcd/hosts.yaml
       - name: Renew certificates
-        run: jobs/renew-certificates.sh
+        run: node_modules/.bin/etcd-runbooks 20-jobs --run renew --hosts /srv/etcd/hosts.yaml
       - name: Defragment
         if: ${{ !cancelled() }}
-        run: jobs/defragment-between.sh 02:00 04:00
-      - name: Report drift
+        run: node_modules/.bin/etcd-runbooks 20-jobs --run defragment --hosts /srv/etcd/hosts.yaml
+      - name: Report drift and urgent problems
         if: ${{ !cancelled() }}
-        run: npx zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml
-      - name: Report urgent problems
-        if: ${{ !cancelled() }}
-        run: npx zx runbooks/status.ts --cluster all --hosts /srv/etcd/hosts.yaml
+        run: node_modules/.bin/etcd-runbooks 20-jobs --run drift --hosts /srv/etcd/hosts.yaml

@@ -23,9 +23,7 @@ spec:
               command: [sh, -c]
               args:
                 - |
-                  shard="$((JOB_COMPLETION_INDEX + 1))/20"
-                  zx runbooks/all.ts --dry-run --hosts /srv/etcd/hosts.yaml --cluster "$shard"; drift=$?
-                  zx runbooks/status.ts --hosts /srv/etcd/hosts.yaml --cluster "$shard" && exit "$drift"
+                  exec etcd-runbooks 20-jobs --run drift --hosts /srv/etcd/hosts.yaml --cluster "$((JOB_COMPLETION_INDEX + 1))/20"
               resources:
                 requests: { cpu: 500m, memory: 512Mi }
               volumeMounts:

@@ -3,8 +3,8 @@
 set -eu
 cd "$(dirname "$0")/.."
 # This file is in jobs/ of your repository, or in examples/ of a clone of the runbooks.
-if [ -e bin/zx ]; then zx=bin/zx; else zx=node_modules/.bin/zx; fi
-run() { "$zx" "runbooks/$1.ts" --hosts /srv/etcd/hosts.yaml --cluster "$ring" ${2+"$2"}; }
+if [ -e bin/etcd-runbooks ]; then runbooks=bin/etcd-runbooks; else runbooks=node_modules/.bin/etcd-runbooks; fi
+run() { "$runbooks" "$1" --hosts /srv/etcd/hosts.yaml --cluster "$ring" ${2+"$2"}; }
 for ring in test small all; do
   code=0
   run 10-upgrade --dry-run || code=$?

@@ -45,10 +45,9 @@ with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,^cd .*,cd $ROOT,"; }
 }
 
 @test "F14: every example job detects drift, and passes after the repair" {
-  sed -n '/shard=/{N; s/\n/; /}; s/; drift=.*//
-    s,^ *\(shard=[^;]*; \)\?.*\(runbooks/all\.ts --dry-run .*--hosts /srv\),\1bin/zx \2,p' "$ROOT"/examples/* |
+  sed -n 's,.*\(etcd-runbooks 20-jobs --run drift .*\),bin/\1,p' "$ROOT"/examples/* |
     with_lab_paths >"$PLACE/all"
-  [ "$(wc -l <"$PLACE/all")" = 5 ]
+  [ "$(wc -l <"$PLACE/all")" = 4 ]
   sort -u "$PLACE/all" >"$PLACE/commands"
   cd "$ROOT"
   # Shard 1 of 20.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Runs the unchanged files of examples/ on an operator's machine with systemd. The tests build on one another.
+# Runs the jobs of 20-jobs, and the example pipelines, on an operator's machine with systemd. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -31,14 +31,12 @@ setup_file() {
   # The lab has no registry. So npm installs the tarball here, and the operator's npm only copies the result.
   "$ROOT/test/lab/install-package.sh" tarball "$BATS_FILE_TMPDIR/installed"
   copy "$BATS_FILE_TMPDIR" /opt installed
-  on $OPERATOR install /dev/stdin /root/.nvm/bin/npm <<<$'#!/bin/sh\n[ $1 = pack ] || exec cp -an /opt/installed/. .'
+  on $OPERATOR install /dev/stdin /root/.nvm/bin/npm <<<$'#!/bin/sh\nexec cp -an /opt/installed/. .'
   on $OPERATOR install /dev/stdin /root/.nvm/bin/npx <<<$'#!/bin/sh\nexec node_modules/.bin/"$@"'
-  copy "$ROOT/test/lab" /opt/etcd-runbooks "pki/$LAB"
-  on $OPERATOR tee /opt/etcd-runbooks/hosts.yaml <"$INVENTORY"
-  on $OPERATOR sh -ec "cd /opt/etcd-runbooks; $(commands_of_step 7)
-    systemctl disable --now etcd-renew.timer etcd-defragment.timer etcd-drift.timer
-    rm -f /var/lib/systemd/timers/stamp-etcd-*
-    cp -a jobs /root
+  copy "$ROOT/test/lab" /srv/etcd "pki/$LAB" "keys/$LAB"
+  copy "$ROOT/test/stored" /opt jobs-0.10.0
+  on $OPERATOR tee hosts.yaml /srv/etcd/hosts.yaml <"$INVENTORY"
+  on $OPERATOR sh -ec "npm ci; cd /srv/etcd; npm ci
     echo DefaultTimerAccuracySec=1s >>/etc/systemd/system.conf
     ln -s git /usr/bin/git-upload-pack"
   # The lab has no package of git.
@@ -46,13 +44,11 @@ setup_file() {
   # exim4 has only an init script, and the lab has masked the generator for those.
   on $OPERATOR rm /etc/systemd/system-generators/systemd-sysv-generator
   on $OPERATOR sh -c 'DEBIAN_FRONTEND=noninteractive apt-get -qq install -y bsd-mailx exim4 >/dev/null'
-  copy "$ROOT/test/lab" /srv/etcd "keys/$LAB"
-  on $OPERATOR tee hosts.yaml <"$INVENTORY"
 }
 
 teardown_file() { lab_down; }
 
-# operate NAME [FLAG…]: runs a runbook as step 7 says
+# operate NAME [FLAG…]: runs a runbook in the directory of the jobs
 operate() { on $OPERATOR sh -ec "cd /srv/etcd; npx zx runbooks/$1.ts ${*:2}"; }
 
 # Without an alias, Debian's exim4 delivers root's mail to this mailbox.
@@ -118,6 +114,46 @@ fragment() {
 }
 is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance --dry-run) == *'Defragment etcd'* ]]; }
 
+# set_jobs TEXT: sets the key `jobs` of the inventory
+set_jobs() { on $OPERATOR sed -i -e "1i jobs: { $1 }" -e '/^jobs:/d' /srv/etcd/hosts.yaml; }
+units() { on $OPERATOR sh -c 'find /etc/systemd/system /run/systemd/system /etc/etcd-job* -path "*etcd-*" -type f -exec sha256sum {} + | sort'; }
+test_messages() { mailed 'Subject: Test message' | wc -l; }
+
+@test "F14: 20-jobs takes over the units of 0.10.0 with their edits, but only after its tests have passed" {
+  # shellcheck disable=SC2016 # expands over there
+  on $OPERATOR sh -ec 'cd /opt/jobs-0.10.0; install -Dt /srv/etcd/jobs *.sh; cp *.service *.timer /etc/systemd/system; cd /etc/systemd/system
+    for job in renew defragment drift; do
+      printf "[Service]\nEnvironment=\"PATH=%s\"\n" "$PATH" | install -Dm 644 /dev/stdin etcd-$job.service.d/path.conf
+    done
+    sed -i "/^ExecStart/s/ root/ postmaster/" etcd-job-failed@.service
+    systemctl enable --now etcd-renew.timer etcd-defragment.timer etcd-drift.timer'
+  before=$(units)
+  run -5 operate 20-jobs --yes --adopt
+  [[ $output == *'mail: postmaster'* ]]
+  run -5 operate 20-jobs --remove
+  set_jobs 'command: exit 7'
+  run -1 operate 20-jobs
+  [[ $output == *'The test message was not sent'* ]]
+  set_jobs 'mail: postmaster'
+  on $OPERATOR mv /srv/etcd/keys /srv/keys
+  run ! operate 20-jobs
+  on $OPERATOR mv /srv/keys /srv/etcd/keys
+  run -10 operate 20-jobs --dry-run
+  [ "$(units)" = "$before" ]
+
+  operate 20-jobs
+  before=$(units)
+  [[ $before == *etcd-job-failed@.service.before* && $before != *path.conf* ]]
+  eventually 20 mailed 'To: postmaster'
+  [[ $(operate 20-jobs) == *'nothing to change'* ]]
+  [ "$(units)" = "$before" ]
+  [ "$(test_messages)" = 1 ]
+
+  # The next tests start each timer at its time.
+  on $OPERATOR sh -c 'systemctl disable --now etcd-renew.timer etcd-defragment.timer etcd-drift.timer; rm -f /var/lib/systemd/timers/stamp-etcd-*'
+  run -10 operate 20-jobs --dry-run
+}
+
 @test "F14: a timer renews old certificates, and restarts no member" {
   before=$(pids)
   lasts 60 etcd1
@@ -141,19 +177,18 @@ is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance 
 }
 
 @test "F14: a timer reports drift as a failed unit, and by mail" {
-  on $OPERATOR sh -ec "$(commands_of_step 8)"
-  eventually 20 mailed 'etcd-drift.service failed on'
   on lb1 sh -c 'echo "# by hand" >>/etc/haproxy/haproxy.cfg'
   run -10 fire etcd-drift 05:46:48
   [[ $output == *'-# by hand'* && $(on $OPERATOR systemctl --failed) == *etcd-drift.service* ]]
   eventually 20 mailed '-# by hand'
+  mailed 'Subject: etcd-drift.service failed on'
 }
 
 @test "F14: the commands of both pipelines report drift, and pass after the repair" {
   set_time 02:17:00
-  [ "$(pipeline gitlab-ci.yml)" = '0 0 10 0 ' ]
+  [ "$(pipeline gitlab-ci.yml)" = '0 0 10 ' ]
   runbook all
-  [ "$(pipeline github-actions.yml)" = '0 0 0 0 0 ' ]
+  [ "$(pipeline github-actions.yml)" = '0 0 0 0 ' ]
 }
 
 @test "F14: a closed port at the virtual IP fails the nightly check, and the mail has the cause" {
@@ -163,7 +198,7 @@ is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance 
       add rule ip fault input iifname != lo ip daddr $VIRTUAL tcp dport 2379 drop'"
   unchanged all --dry-run
   run ! on $OPERATOR systemctl start etcd-drift
-  [ "$(pipeline gitlab-ci.yml)" = '0 0 0 1 ' ]
+  [ "$(pipeline gitlab-ci.yml)" = '0 0 1 ' ]
   on lb1 nft delete table ip fault
   eventually 20 mailed "Clients get no answer at the virtual IP, $VIRTUAL:2379"
 }
@@ -221,6 +256,7 @@ resume_backups() { each sh -c 'rm -r /run/systemd/system/etcd-backup.service.d &
     echo '    backup: { elsewhere: { repository: $store:etcd, passwordFile: secrets/restic, $ssh_files,
       pki: { repository: $store:pki, passwordFile: secrets/pki } } }' >>hosts.yaml"
   operate all --yes
+  set_jobs 'fetch: true'
   on $OPERATOR sh -ec 'git config --global user.name a; git config --global user.email a@example.com
     cp -a /srv/etcd /root/colleague; cd /root/colleague; printf "*\n!hosts.yaml\n" >.gitignore
     git init -q; git add -A; git commit -qm first; git clone -q --no-checkout . /root/clone
@@ -228,6 +264,24 @@ resume_backups() { each sh -c 'rm -r /run/systemd/system/etcd-backup.service.d &
     sed -i "s|access: {|& shop: /shop/,|" hosts.yaml; git commit -qam second
     npx zx runbooks/13-client-access.ts --yes'
   run ! on $OPERATOR systemctl start etcd-drift
-  on $OPERATOR sh -ec "$(grep -A 1 '^for job in' "$ROOT/docs/fleet.md")"
+  operate 20-jobs
   jobs_pass
+}
+
+@test "F14: the message arrives although Node.js has moved" {
+  on $OPERATOR mv /root/.nvm /root/moved
+  run ! on $OPERATOR systemctl start etcd-renew
+  on $OPERATOR mv /root/moved /root/.nvm
+  eventually 20 mailed 'Subject: etcd-renew.service failed on'
+}
+
+@test "F14: another inventory neither replaces nor removes the jobs unasked, and their own inventory removes them" {
+  before=$(units)
+  run -2 on $OPERATOR npx etcd-runbooks 20-jobs
+  [[ $output == *'This machine runs the jobs of /srv/etcd/hosts.yaml'* ]]
+  on $OPERATOR npx etcd-runbooks 20-jobs --remove
+  [ "$(units)" = "$before" ]
+  operate 20-jobs --remove
+  [ "$(units)" = "$(grep -F .before <<<"$before")" ]
+  [ -z "$(on $OPERATOR systemctl list-timers --no-legend 'etcd-*')" ]
 }

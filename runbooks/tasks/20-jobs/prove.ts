@@ -31,7 +31,7 @@ const runOnce = async (unit: string, files: SystemFile[], message: string, detai
       .filter(line => !/^(Starting|Failed to start) |: (Consumed|Failed with)|world-inaccessible/.test(line))
     throw failed(message, {
       output: lastLinesOf(log.join('\n').trim() || stderr, 20),
-      state: NO_CHANGE,
+      state: 'no job was installed or changed',
       ...details,
     })
   } finally {
