@@ -15,6 +15,7 @@ setup_file() {
   VIRTUAL=$(address lb1 | sed 's/[0-9]*$/100/')
   export SPARE VIRTUAL
   alter "/ $OPERATOR: /d; / etcd4: /d; /^    etcd:\$/a\\      config: { quota-backend-bytes: 40000000 }
+    /^    loadBalancers:\$/i\\    pki: { leafDays: 365 }
     /^    loadBalancers:\$/i\\    virtualAddress: $VIRTUAL"
   on $OPERATOR sh -c 'apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y libatomic1 >/dev/null'
   # As with nvm, only root's shell finds Node.js.
@@ -135,9 +136,10 @@ test_messages() { mailed 'Subject: Test message' | wc -l; }
   run -1 operate 20-jobs
   [[ $output == *'The test message was not sent'* ]]
   set_jobs 'mail: postmaster'
-  on $OPERATOR mv /srv/etcd/keys /srv/keys
-  run ! operate 20-jobs
-  on $OPERATOR mv /srv/keys /srv/etcd/keys
+  on $OPERATOR sed -i 's/^/#/' "/srv/etcd/keys/$LAB/known_hosts"
+  run -1 operate 20-jobs
+  [[ $output == *'A job cannot run as root'*'host key is not known'* ]]
+  on $OPERATOR sed -i 's/^#//' "/srv/etcd/keys/$LAB/known_hosts"
   run -10 operate 20-jobs --dry-run
   [ "$(units)" = "$before" ]
 
