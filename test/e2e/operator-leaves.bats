@@ -139,7 +139,7 @@ reads() { request kv/range '{"key": "L3dlYi9h"}' "$1"; }
 
 @test 'after steps 2 to 7, etcd refuses each copy, and accepts the new credentials' {
   new_repositories second
-  runbook 08-backup
+  runbook 08-backup --yes
   on lb1 sh -c 'ls ~store/first-*/snapshots' >"$KEPT/snapshots"
   step 3
   # This certificate is from the CA that step 4 replaces.
