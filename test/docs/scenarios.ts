@@ -170,6 +170,10 @@ export const ROWS: Row[] = [
       'Below a real kubelet, [kube-apiserver](../../docs/kubernetes.md) gets new files and new endpoints without an edit by hand, and kubeadm keeps them',
       '11-members, 13-client-access',
     ],
+    14: [
+      '[Five commands](../../docs/production.md#set-up) lead from an empty directory to production, with nightly jobs that reach a person',
+      'init, all, 20-jobs',
+    ],
   }),
 ]
 

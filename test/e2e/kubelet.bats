@@ -29,7 +29,7 @@ teardown() { note_failure; }
   adapt_example
   create_repositories
   for node in 101 102; do install_kubeadm $node; done
-  run -5 page_step 3
+  run -0 answered all
   [ "$(grep -c 'kube-apiserver does not run on' <<<"$output")" -ge 3 ]
   at 101 cat /etc/kubernetes/pki/apiserver-etcd-client.crt | cmp - $FOLDER/kubernetes.crt
   at $KUBESPRAY_NODE cat /etc/ssl/etcd/ssl/kubernetes.crt | cmp - $FOLDER/kubernetes.crt
@@ -41,8 +41,8 @@ teardown() { note_failure; }
   start_control_plane
   start_writer
   before=$(apiserver_pids)
-  for step in 4 5; do page_step $step; done
-  run -0 page_step 6
+  answered all
+  run -0 finish_set_up
   printed_healthy
   [[ $(admin auth status) == *'Authentication Status: true'* ]]
   runbook all --dry-run

@@ -30,7 +30,7 @@ teardown() { note_failure; }
 voters() { admin member list | awk -F', ' '$6 == "false" { print $3 }' | sort | xargs; }
 id_of() { admin member list | awk -F', ' -v name="$1" '$3 == name { print $1 }'; }
 
-@test "H6: the commands of docs/production.md set the example up" {
+@test "H6: init.ts and all.ts set the example up" {
   start_stranger
   set_up_example
   [ "$(stat -c %a monitoring/main/alerts.yml)" = 644 ]

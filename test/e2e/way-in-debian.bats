@@ -49,7 +49,7 @@ answer_questions() {
   connect_to "https://$NET.200:2379"
   restart_clients pki/main/access
   keeps_writes
-  page_step 3
+  upgrade_step 3
   keeps_writes
   finish_production
   holds

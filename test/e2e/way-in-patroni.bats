@@ -95,9 +95,10 @@ is_healthy() {
 @test 'H9: docs/production.md switches authentication on, and the whole way has at most 12 commands and edits' {
   add_keys() { add_production_keys && edit '/^    loadBalancers:/,/^    virtualAddress:/d'; }
   counted 'edit: add the keys for production' add_keys
-  counted 'create the secrets for restic' counted 'edit: authorized_keys on the SFTP server' create_repositories
-  page_step 3 || [ $? = 5 ]
-  for number in 4 5 6; do page_step $number; done
+  counted 'edit: authorized_keys on the SFTP server' create_repositories
+  upgrade_step 3 || [ $? = 5 ]
+  upgrade_step 4
+  finish_set_up
   sed 's/^/# /' "$BATS_FILE_TMPDIR/steps" >&3
   [ "$(wc -l <"$BATS_FILE_TMPDIR/steps")" -le 12 ]
 
