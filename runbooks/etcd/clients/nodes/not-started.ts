@@ -8,10 +8,19 @@ import { unknownLayout } from './processes.ts'
 
 // etcd comes before its clients. So a client that has no keys yet need not run, and need not be installed.
 
-/** False if etcd does not answer. */
-const isUnused = async (cluster: Cluster, { access: { all, read, write } }: ClientFolder) => {
+/** False if etcd does not answer. Each --etcd-prefix of Kubernetes starts with a slash. */
+const isUnused = async (cluster: Cluster, { access: { all, kubernetes, read, write } }: ClientFolder) => {
   const [member] = serving(await inspect(cluster))
-  return (await member?.output(sh`has_keys ${all ? '/' : [...read, ...write]}`)) === 'no'
+  const prefixes = all ? [kubernetes ? '/' : ''] : [...read, ...write]
+  return (await member?.output(sh`has_keys ${prefixes}`)) === 'no'
+}
+
+/** A client that only reads or locks has no keys, although it works. */
+const isConnected = async ({ cluster: { etcd, haproxy }, output }: Host) => {
+  const ports = [...new Set([etcd.clientPort, haproxy.port])]
+  return (await Promise.all(ports.map(port => output(sh`program_sockets ${port} || read_failed ss`)))).some(
+    Boolean,
+  )
 }
 
 /** A warning for a client without keys, and a refusal for any other. `how` starts the client. */
@@ -20,10 +29,10 @@ export const notRunning = async (node: Host, folder: ClientFolder, message: stri
     ? warning(message, { next: [`${how}. Then check the result:`, runbookCommand('status')] })
     : refused(message, { next: `${how}. Then run the same command again` })
 
-/** @throws Problem exit 5 if the client has keys: a slip in the inventory must not change a working node */
+/** @throws Problem exit 5 if the client may run: a slip in the inventory must not change a working node */
 export const notInstalled = async (node: Host, folder: ClientFolder, message: string): Promise<Problem> => {
   const how = `install the client there, or correct access.${folder.user} in the inventory`
-  if (!(await isUnused(node.cluster, folder)))
+  if (!(await isUnused(node.cluster, folder)) || (await isConnected(node)))
     throw refused(message, { next: `${how}. Then run the same command again` })
   return warning(message, { next: [`${how}. Run this before you start the client:`, runbookCommand('all')] })
 }

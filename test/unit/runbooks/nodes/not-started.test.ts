@@ -54,6 +54,15 @@ describe('Clients that are not installed on a new cluster', async () => {
     assert.equal(node().files.get(KEY)!.text, 'old')
   })
 
+  test('fail the run if a program on their node is connected', async () => {
+    reset()
+    s.w.forge((_, query, honest) => {
+      if (query.startsWith('output program_sockets')) return `${NODE}:40000`
+      return query.startsWith('output has_keys') ? 'no' : honest
+    })
+    assert.match((await s.fails(ACCESS, CLIENTS)).text, /has no Unix account billing/)
+  })
+
   for (const answer of ['yes', undefined])
     test(`fail the run if ${answer ? 'they have keys' : 'their keys cannot be read'}`, async () => {
       reset()
