@@ -85,7 +85,7 @@ async function createMissingFiles(options: Options<string>, words: string[]): Pr
 
   printFiles(files, options)
   if (options.dryRun) return files.length ? EXIT.changesFound : EXIT.done
-  printNextSteps(clusters, hasServer, options)
+  printNextSteps(clusters, { hasServer, isNew }, options)
   return EXIT.done
 }
 

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { refused } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
@@ -24,6 +24,20 @@ const allowList = (
 !/jobs
 `
 
+/** The directories that the runs create next to the inventory. */
+const PRIVATE = ['.runs', 'archives', 'backups', 'monitoring', 'node_modules', 'pki', 'secrets']
+
+const DENY_LIST = `# These directories have keys, passwords or snapshots, or are made again by a run.
+${PRIVATE.map(name => `/${name}\n`).join('')}`
+
+/** Whether the list of allowed files would hide the work of others from git. */
+const hasOtherFiles = (inventory: string) =>
+  (attempt(() => readdirSync(dirname(inventory))) ?? []).some(
+    name =>
+      ![basename(inventory), '.npmrc', 'tsconfig.json', 'runbooks', 'jobs', ...PRIVATE].includes(name) &&
+      !/^(\.git.*|package.*\.json|etcd-runbooks-.*\.tgz)$/.test(name),
+  )
+
 /** The .gitignore next to the inventory, and one in each directory that is only for secrets. That one wins over all others. */
 export const missingGitignores = (inventory: string, secrets: NewFile[]): NewFile[] => {
   const root = dirname(inventory)
@@ -33,9 +47,9 @@ export const missingGitignores = (inventory: string, secrets: NewFile[]): NewFil
   return [
     {
       path: join(root, '.gitignore'),
-      text: allowList(inventory),
+      text: hasOtherFiles(inventory) ? DENY_LIST : allowList(inventory),
       mode: 0o644,
-      about: 'lists the files that git may take',
+      about: 'keeps secrets and data out of git',
     },
     ...own.map(directory => ({
       path: join(directory, '.gitignore'),

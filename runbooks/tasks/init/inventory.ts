@@ -1,9 +1,13 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync } from 'node:fs'
 import { isIP, isIPv4 } from 'node:net'
+import { join } from 'node:path'
 import type { Options } from '../../../lib/cli/options.ts'
 import { prompter } from '../../../lib/cli/prompts.ts'
 import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
-import { Problem, runbookCommand, usage } from '../../../lib/errors/problem.ts'
+import { Problem, refused, runbookCommand, usage } from '../../../lib/errors/problem.ts'
+import { textOf } from '../../../lib/resources/local-files.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { shown } from '../../etcd/backup/restic/new-files.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { quoted } from '../../etcd/inventory/errors.ts'
 import { addressRule } from '../../etcd/inventory/formats.ts'
@@ -150,10 +154,24 @@ const requiredAnswers = ({ own, hosts, cluster }: InitOptions): Answers => {
   }
 }
 
+/** The paths in an example are fixed, so a second cluster would get the CAs and the passwords of the first. */
+const refuseSharedDirectory = ({ inventory: { directory }, pki }: ClusterSpec): void => {
+  const other = globSync('*.{yaml,yml}', { cwd: directory, exclude: ['hosts.example.yaml'] })
+    .map(name => join(directory, name))
+    .find(path => /^\W?clusters:/m.test(attempt(() => textOf(path)) ?? ''))
+  const taken = other ?? (existsSync(pki.directory) && pki.directory)
+  if (taken)
+    throw refused(`This directory already has ${shown(taken)}`, {
+      because: 'a new cluster here would share its CAs or the passwords of its backups',
+      next: `${other ? 'add the cluster to that inventory' : 'restore the inventory of that cluster'}, or run init.ts in another directory`,
+    })
+}
+
 /** The new inventory. On a terminal, it asks for what the options leave open. @throws Problem exit 2 or 130 */
 export const newInventory = async (options: InitOptions) => {
   let answers = requiredAnswers(options)
   let result = checked(answers, options.hosts)
+  refuseSharedDirectory(result.clusters[0]!)
   const { hasTerminal, text: ask } = prompter({ yes: false }, '')
   const questions = {
     user: 'User for ssh, with sudo. Press Enter to use your ssh configuration:',

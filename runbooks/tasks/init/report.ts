@@ -39,9 +39,13 @@ const tasksOf = (cluster: ClusterSpec): Advice[] =>
 
 export const printNextSteps = (
   clusters: ClusterSpec[],
-  hasServer: boolean,
+  { hasServer, isNew }: { hasServer: boolean; isNew: boolean },
   { hosts, cluster }: Options,
 ): void => {
+  if (isNew)
+    console.log(
+      'The secrets are for new repositories. If yours already have backups, copy their secrets/ here.',
+    )
   for (const { message, brief } of clusters.flatMap(({ warnings }) => warnings))
     console.log(`! ${plain(locatePages(brief ?? message))}`)
   const hasRestic = clusters.some(({ backup }) => backup.elsewhere)

@@ -79,6 +79,24 @@ test('git takes only the team’s files, and a git URL gets its .npmrc', needs('
   assert.equal(text('.npmrc'), 'allow-git=root\n')
 })
 
+test('git keeps the other files of the directory', needs('git', 'ssh'), async () => {
+  git('init', '-q')
+  write('terraform/main.tf', '')
+  await init(NEW)
+  write('pki/main/client-ca.key', '')
+  assert.deepEqual(takenByGit(), ['.gitignore', 'hosts.yaml', 'terraform/main.tf'])
+})
+
+for (const [path, content] of [
+  ['production.yaml', 'clusters: {}'],
+  ['pki/main/client-ca.key', ''],
+])
+  test(`a new inventory does not share the directory of ${path}`, async () => {
+    write(path, content)
+    await assert.rejects(init(NEW), { exit: 5, message: /already has (production.yaml|pki.main)$/ })
+    assert.ok(!existsSync('secrets'))
+  })
+
 test('an existing .gitignore stays, and lets no secret in', needs('git', 'ssh'), async () => {
   write('.gitignore', '!secrets/**\n')
   await init(NEW)
