@@ -90,7 +90,7 @@ test('git keeps the other files of the directory', needs('git', 'ssh'), async ()
 for (const [path, content] of [
   ['production.yaml', 'clusters: {}'],
   ['pki/main/client-ca.key', ''],
-])
+] as const)
   test(`a new inventory does not share the directory of ${path}`, async () => {
     write(path, content)
     await assert.rejects(init(NEW), { exit: 5, message: /already has (production.yaml|pki.main)$/ })
