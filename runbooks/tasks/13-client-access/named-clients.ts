@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Options } from '../../../lib/cli/options.ts'
 import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
-import { listOption, runbookCommand, usage } from '../../../lib/errors/problem.ts'
+import { listOption, refused, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { replaceFile } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import {
@@ -10,6 +10,7 @@ import {
   certificatesOf,
   clientFolders,
   clientNames,
+  describeFolders,
   folderNames,
   hasNodes,
   usesGateway,
@@ -82,6 +83,33 @@ export function resumeWithoutNames(run: NamingRun, written: string[] = []) {
       listOption('--limit', options.limit),
     ),
   ])
+}
+
+/** These clients get no newer credentials than those of an unfinished run, which may be the ones that have leaked. */
+export function failAfterEarlierChange(
+  { atEnd, options, resumeWith }: NamingRun,
+  option: Naming,
+  folders: ClientFolder[],
+) {
+  if (!folders.length) return
+  const problem = refused(
+    `An earlier change of ${describeFolders(folders)} was not finished, so this run only finishes it`,
+    {
+      state: options.dryRun
+        ? undefined
+        : 'the credentials from before that change have ended. Those that it has issued are valid',
+      next: [
+        'if you only meant to resume, you are done. To end these credentials too:',
+        runbookCommand(RUNBOOK, `--${option}`, folders.map(({ user }) => user).join()),
+      ],
+    },
+  )
+  const fail = () => {
+    resumeWith([])
+    throw problem
+  }
+  // The second call puts this behind all other last steps.
+  atEnd(() => atEnd(fail))
 }
 
 /** --handed-out: the replaced certificates of these clients no longer count as in use. */

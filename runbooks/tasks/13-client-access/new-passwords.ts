@@ -1,14 +1,19 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { notice, warning } from '../../../lib/errors/problem.ts'
+import { notice } from '../../../lib/errors/problem.ts'
 import { replaceFile } from '../../../lib/resources/local-files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type ClientFolder, describeFolders, hasNodes, secondUser } from '../../etcd/clients/access.ts'
 import { newPassword, passwordFile } from '../../etcd/clients/passwords.ts'
 import { readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { localRecord, type Recorded, writeLocalRecord } from '../../etcd/pki/local-record.ts'
-import { type NamingRun, resumeWithoutNames, withNewPassword } from './named-clients.ts'
+import {
+  failAfterEarlierChange,
+  type NamingRun,
+  resumeWithoutNames,
+  withNewPassword,
+} from './named-clients.ts'
 
 // --new-password. A folder gets its password only after the checks and the question, so a refusal leaves it unchanged.
 
@@ -31,12 +36,7 @@ export async function requestedPasswords(
   const resumed = named.filter(({ user }) => found?.users.has(secondUser(user)))
   const written = resumed.map(({ user }) => user)
   if (resumed.length && !options.dryRun) resumeWithoutNames(run, written)
-  if (resumed.length)
-    await report(
-      warning(`This run finishes the earlier password change of ${describeFolders(resumed)}`, {
-        next: 'if the password of that change must end too, use --new-password again afterwards',
-      }),
-    )
+  failAfterEarlierChange(run, 'new-password', resumed)
   const isFor = ({ user }: ClientFolder) => named.some(one => one.user === user && !resumed.includes(one))
 
   const write = async (all: ClientFolder[]) => {

@@ -6,7 +6,6 @@ import {
   type Problems,
   refused,
   runbookCommand,
-  warning,
 } from '../../../lib/errors/problem.ts'
 import { type Cluster, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -32,7 +31,7 @@ import { usedPairs } from '../../etcd/pki/provided.ts'
 import { installedSerials } from '../../etcd/pki/revocation.ts'
 import { endingCertificates, filesWithOldKey, retireCredentials, writeMarker } from './end-access.ts'
 import { harmOfLockout } from './lockout.ts'
-import { type NamingRun, namedFolders, resumeWithoutNames } from './named-clients.ts'
+import { failAfterEarlierChange, type NamingRun, namedFolders, resumeWithoutNames } from './named-clients.ts'
 
 // --revoke. Any later run finishes what the PKI directory has recorded, so the checks and the question come first.
 
@@ -50,12 +49,7 @@ export async function retireNamedClients(
   const { resumed = [], folders = [] } = Object.groupBy(named, one =>
     isResumed(one) ? 'resumed' : 'folders',
   )
-  if (resumed.length)
-    await report(
-      warning(`This run finishes the earlier revocation of ${describeFolders(resumed)}`, {
-        next: 'the credentials that it has issued stay valid. If they have leaked too, use --revoke again afterwards',
-      }),
-    )
+  failAfterEarlierChange(run, 'revoke', resumed)
   const certificates = folders.length ? endingCertificates(cluster, folders) : []
   if (folders.length) {
     await run.check(

@@ -51,11 +51,24 @@ for (const [command, ends] of [
         const s = await siteAt()
         const moment = await s.kill(at, command)
         const issued = s.textOn('pg2', PG_CERTIFICATE) !== certificate && s.textOn('pg2', PG_CERTIFICATE)
-        await s.run(command)
+        await s.run(command).catch(error => assert.match(error.message, /so this run only finishes it/))
         assert.deepEqual([ended(), lockedOut(s), await s.run(ACCESS)], [ends, [], 0], moment)
         if (issued && at <= end) assert.ok(!isRevoked(s, issued), moment)
         assertUnharmed(s, moment)
       }
+    })
+
+    test('does not exit with 0 if it only finishes an earlier change', async () => {
+      const s = await siteAt()
+      await s.run(command)
+      const at = s.w.log.findIndex(line => /user delete pg$/.test(line))
+      await siteAt()
+      await s.kill(at, command)
+      const refusal = await s.fails(command)
+      assert.deepEqual([refusal.exit, lastCommand(refusal)], [5, command])
+      const ended = watchPg(s)
+      await s.run(command)
+      assert.deepEqual(ended(), ends)
     })
 
     test('leaves pki/ as it is in a dry run, after a no, and after a refusal', async () => {
