@@ -17,6 +17,7 @@ import { readInstalled } from './tasks/20-jobs/installed.ts'
 import { type LocalRun, runOnThisMachine } from './tasks/20-jobs/local-run.ts'
 import {
   asRoot,
+  codeOf,
   launcherFor,
   ownerOf,
   pathOfJobs,
@@ -27,13 +28,14 @@ import {
 import { proveLogin, requireMailProgram, sendTestMessage } from './tasks/20-jobs/prove.ts'
 import { removeJobs } from './tasks/20-jobs/remove.ts'
 import { runJob } from './tasks/20-jobs/run-job.ts'
-import { isSameDirectory, planTakeover } from './tasks/20-jobs/takeover.ts'
+import { planTakeover } from './tasks/20-jobs/takeover.ts'
 import {
   changesOf,
   idleTimers,
   jobFiles,
   messageFiles,
   noteOf,
+  SEND_MESSAGE,
   type Setup,
   TIMERS,
   write,
@@ -89,21 +91,13 @@ async function installJobs(run: LocalRun): Promise<Advice> {
   const takeover = planTakeover(installed, settings, options.adopt)
   await check(
     'Check this machine and its units',
-    setup.owner.uid === 0 &&
-      requireOnlyRootWrites([
-        inventory,
-        node,
-        launcher,
-        join(launcher, '../../node_modules'),
-        join(directory, 'node_modules'),
-        ...path,
-      ]),
+    setup.owner.uid === 0 && requireOnlyRootWrites([inventory, node, launcher, ...path], codeOf(directory)),
     takeover.problems,
     requireMailProgram(setup),
   )
   const other =
     installed.find(file => file.inventory && file.inventory !== inventory)?.inventory ??
-    (takeover.directory && !isSameDirectory(takeover.directory, directory) && takeover.directory)
+    (takeover.inventory !== inventory && takeover.inventory)
   if (other) {
     await run.report(warning(`This machine runs the jobs of ${other}, and can run only one set of jobs.`))
     await run.agree(`The clusters of ${other} lose their jobs. Replace them?`)
@@ -131,7 +125,7 @@ async function installJobs(run: LocalRun): Promise<Advice> {
   }
 
   // 3. Write the units. Old units with edits get a private copy, because they can have a secret.
-  const copies = takeover.edited.filter(file => file.path.startsWith(UNITS))
+  const copies = takeover.edited.filter(({ path }) => path.startsWith(UNITS) || path === SEND_MESSAGE)
   const notes = [
     ...copies.map(file => noteOf(`file ${file.path}.before`, 'create')),
     ...changes.map(({ note }) => note),

@@ -262,11 +262,12 @@ resume_backups() { each sh -c 'rm -r /run/systemd/system/etcd-backup.service.d &
   on $OPERATOR sh -ec 'git config --global user.name a; git config --global user.email a@example.com
     cp -a /srv/etcd /root/colleague; cd /root/colleague; printf "*\n!hosts.yaml\n" >.gitignore
     git init -q; git add -A; git commit -qm first; git clone -q --no-checkout . /root/clone
-    mv /root/clone/.git /srv/etcd; cp .gitignore /srv/etcd; git -C /srv/etcd reset -q
+    mv /root/clone/.git /srv/etcd; cp .gitignore /srv/etcd; git -C /srv/etcd reset -q'
+  operate 20-jobs
+  on $OPERATOR sh -ec 'cd /root/colleague
     sed -i "s|access: {|& shop: /shop/,|" hosts.yaml; git commit -qam second
     npx zx runbooks/13-client-access.ts --yes'
-  run ! on $OPERATOR systemctl start etcd-drift
-  operate 20-jobs
+  run ! operate all --dry-run
   jobs_pass
 }
 

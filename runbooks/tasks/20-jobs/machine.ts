@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { delimiter, dirname, isAbsolute, join } from 'node:path'
 import { $, type ProcessOutput } from 'zx'
 import { failed, type Problem, refused } from '../../../lib/errors/problem.ts'
@@ -88,17 +88,32 @@ export const launcherFor = (directory: string): string => {
   return attempt(() => realpathSync(linked)) === own ? linked : own
 }
 
+/** The directories with the code of a job. git runs hooks and programs that its own directory names. */
+export const codeOf = (directory: string): string[] => [
+  ...['bin', 'lib', 'runbooks', 'node_modules'].map(name => CHECKOUT + name),
+  ...['node_modules', '.git'].map(name => join(directory, name)),
+]
+
 const withParents = (path: string): string[] =>
   path === '/' ? [path] : [path, ...withParents(dirname(path))]
 
-/** Jobs of root must not run a file that another user can replace. In a sticky parent, such as /tmp, no user can. */
-export const requireOnlyRootWrites = (paths: string[]): Problem | false => {
-  const real = paths.filter(existsSync).map(path => realpathSync(path))
-  const open = real.flatMap(withParents).find(path => {
-    const { uid, gid, mode } = statSync(path)
-    const isSticky = mode & 0o1000 && !real.includes(path)
-    return uid !== 0 || (!isSticky && mode & (gid ? 0o022 : 0o002))
-  })
+/** In a sticky parent, such as /tmp, no user can replace a file of root. */
+const isOpen = (path: string, isParent: boolean): boolean => {
+  const stats = lstatSync(path)
+  const isWritable = !stats.isSymbolicLink() && stats.mode & (stats.gid ? 0o022 : 0o002)
+  return stats.uid !== 0 || Boolean(isWritable && !(isParent && stats.mode & 0o1000))
+}
+
+/** Jobs of root must not run a file that another user can replace. Each of `trees` counts with all files below it. */
+export const requireOnlyRootWrites = (paths: string[], trees: string[] = []): Problem | false => {
+  const own = [...paths, ...trees].filter(existsSync).flatMap(path => [path, realpathSync(path)])
+  const below = trees
+    .filter(existsSync)
+    .flatMap(tree => readdirSync(tree, { recursive: true, withFileTypes: true }))
+    .map(({ parentPath, name }) => join(parentPath, name))
+  const open =
+    [...own, ...below].find(path => isOpen(path, false)) ??
+    own.flatMap(withParents).find(path => isOpen(path, true))
   return (
     open !== undefined &&
     refused(`The jobs would run as root, but another user can change ${open}`, {

@@ -1,20 +1,17 @@
-import { dirname } from 'node:path'
 import { type Advice, notice, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { readInstalled } from './installed.ts'
 import type { LocalRun } from './local-run.ts'
 import { asRoot, requireRoot } from './machine.ts'
-import { isSameDirectory, oldDirectoryOf } from './takeover.ts'
+import { oldInventoryOf } from './takeover.ts'
 import { noteOf, SERVICES, TIMERS } from './units.ts'
 
 /** Removes only the files that name this inventory. It does not read the inventory, which may be gone. */
 export const removeJobs = async (run: LocalRun, inventory: string): Promise<Advice> => {
   const installed = await readInstalled()
-  const oldDirectory = oldDirectoryOf(installed)
   const other = installed.find(file => file.inventory && file.inventory !== inventory)?.inventory
   await run.check(
     'Check the units of this machine',
-    oldDirectory !== undefined &&
-      isSameDirectory(oldDirectory, dirname(inventory)) &&
+    oldInventoryOf(installed) === inventory &&
       refused('The jobs of this directory were installed by hand', {
         next: [
           'take them over, and then remove them:',

@@ -38,13 +38,15 @@ const mustGo = (file: Installed) =>
     : !file.inventory
 
 /** The directory that the units of 0.10.0 work in. */
-export const oldDirectoryOf = (installed: Installed[]): string | undefined => {
+const oldDirectoryOf = (installed: Installed[]): string | undefined => {
   const texts = installed.filter(mustGo).map(({ text }) => settingsIn(text))
   return /^ExecStart=(\/.*)\/jobs\/(?:renew-certificates|defragment-between)\.sh/m.exec(texts.join('\n'))?.[1]
 }
 
-export const isSameDirectory = (one: string, other: string): boolean =>
-  (attempt(() => realpathSync(one)) ?? one) === other
+export const oldInventoryOf = (installed: Installed[]): string | undefined => {
+  const directory = oldDirectoryOf(installed)
+  return directory && `${attempt(() => realpathSync(directory)) ?? directory}/hosts.yaml`
+}
 
 /** The edits that the inventory can hold, as its keys. `line` is undefined for a command, which can have a secret. */
 const oldSettings = (old: Installed[]) => {
@@ -118,7 +120,7 @@ export const planTakeover = (installed: Installed[], settings: JobSettings, adop
           paste('jobs:'),
           lines,
           missing.some(({ value }) => !value) &&
-            'COMMAND is the command of that unit. It gets the message on standard input, and the subject in $SUBJECT.',
+            'COMMAND is the command of that unit. It gets the message on standard input, and the subject in $SUBJECT. Keep a secret URL in a file in secrets/, because the inventory goes into git.',
         ],
       }),
     unknown.length > 0 &&
@@ -134,5 +136,10 @@ export const planTakeover = (installed: Installed[], settings: JobSettings, adop
       }),
     ...replaced.map(({ path, what }) => warning(`${path} has ${what}. The inventory replaces that setting.`)),
   ]
-  return { old, directory, problems, edited: old.filter(file => !isOriginal(file)) }
+  return {
+    old,
+    inventory: oldInventoryOf(installed),
+    problems,
+    edited: old.filter(file => !isOriginal(file)),
+  }
 }

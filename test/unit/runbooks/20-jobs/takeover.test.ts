@@ -34,8 +34,8 @@ const problemsOf = async (installed: Installed[], settings: JobSettings = {}, ad
 
 test('the unedited units of 0.10.0 are replaced without a copy, and an own drop-in stays', async () => {
   const own = dropIn('etcd-drift.timer', 'override.conf', '[Timer]\nOnCalendar=12:47\n')
-  const { old, edited, directory: found } = planTakeover([...units(), own], {}, false)
-  assert.deepEqual([old, edited, found], [units(), [], directory])
+  const { old, edited, inventory } = planTakeover([...units(), own], {}, false)
+  assert.deepEqual([old, edited, inventory], [units(), [], `${directory}/hosts.yaml`])
   assert.equal(await problemsOf([...units('\n', '\r\n'), own]), '')
 })
 

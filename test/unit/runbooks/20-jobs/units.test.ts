@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { test } from 'node:test'
 import { redact } from '../../../../lib/output/redact.ts'
 import { loadJobs } from '../../../../runbooks/etcd/inventory/load-jobs.ts'
 import { requireOnlyRootWrites } from '../../../../runbooks/tasks/20-jobs/machine.ts'
-import { jobFiles, messageFiles, type Setup } from '../../../../runbooks/tasks/20-jobs/units.ts'
+import { jobFiles, jobService, messageFiles, type Setup } from '../../../../runbooks/tasks/20-jobs/units.ts'
 import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
@@ -42,11 +42,23 @@ test('the command is only in a private file, and also runs if its directory is g
   assert.equal(send(), `${directory}|SECRET|log`)
 })
 
+test('the test of the login changes no file, and a fetch cannot hang', () => {
+  assert.doesNotMatch(jobService(setup, 'check'), /git pull|npm install|--fetch/)
+  assert.match(jobService(setup, 'renew'), /timeout .* git pull.*\n.*\n.*timeout .* npm install/)
+})
+
 test('a job of root needs files that only root can change', () => {
   const open = temporaryFolder()
   chmodSync(open, 0o777)
   writeFileSync(`${open}/node`, '')
   assert.ok(requireOnlyRootWrites([`${open}/node`]))
+  symlinkSync('/bin/sh', `${open}/link`)
+  assert.ok(requireOnlyRootWrites([`${open}/link`]))
+  const tree = temporaryFolder()
+  mkdirSync(`${tree}/zx`)
+  writeFileSync(`${tree}/zx/index.js`, '')
+  chmodSync(`${tree}/zx/index.js`, 0o666)
+  assert.ok(requireOnlyRootWrites([], [tree]))
   assert.equal(requireOnlyRootWrites(['/bin/sh']), false)
 })
 
