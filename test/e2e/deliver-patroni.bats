@@ -72,8 +72,7 @@ patroni_pids() { on_nodes systemctl show -p MainPID --value patroni@17-main; }
 @test 'the nightly renewal installs a due certificate without a question, and Patroni keeps running' {
   shorten_client pg 1800000
   before=$(patroni_pids)
-  sed "s,^cd .*,cd $ROOT,; s,/srv/etcd/hosts.yaml,$INVENTORY," "$ROOT/examples/renew-certificates.sh" >"$BATS_TEST_TMPDIR/renew"
-  undisturbed sh "$BATS_TEST_TMPDIR/renew" </dev/null
+  undisturbed runbook 20-jobs --run renew </dev/null
   openssl x509 -checkend 1900000 -in "$FOLDER/pg.crt"
   has_folder
   [ "$(patroni_pids)" = "$before" ]

@@ -23,10 +23,7 @@ teardown() {
   remove_hooks
 }
 
-nightly_job() {
-  sed "s,^cd .*,cd $ROOT,; s,/srv/etcd/hosts.yaml,$INVENTORY,g" "$ROOT/examples/renew-certificates.sh" >"$BATS_TEST_TMPDIR/job"
-  sh "$BATS_TEST_TMPDIR/job" </dev/null
-}
+nightly_job() { runbook 20-jobs --run renew </dev/null; }
 
 @test 'a dry run shows the files and restarts of each node, and changes nothing' {
   client

@@ -153,6 +153,13 @@ END
   run_job drift
 }
 
+@test 'H14: the jobs also run in a clone' {
+  git -C "$ROOT" ls-files -z | tar -c -C "$ROOT" --null -T - | as_operator sh -c 'mkdir clone && tar -x -C clone'
+  typed 'mv hosts.yaml pki secrets backups ../clone; cd ../clone; npm ci --omit=dev; npx zx runbooks/20-jobs.ts --yes'
+  on lb1 systemctl cat etcd-drift.service | grep -F /home/admin/clone/bin/zx.js
+  run_job drift
+}
+
 @test 'H14: a broken member fails the nightly check, and the message names it' {
   run -1 mailed 'failed on'
   on etcd3 systemctl stop etcd
