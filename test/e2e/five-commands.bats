@@ -42,6 +42,9 @@ prepare_operator() {
   # The lab has no registry. So a first installation fills npm's cache.
   mv "$home/$(npm pack --silent --pack-destination "$home" "$ROOT")" "$home/etcd-runbooks.tgz"
   npm install --silent --prefix "$BATS_FILE_TMPDIR/first" --cache "$home/.npm" "$home/etcd-runbooks.tgz"
+  mkdir "$home/clone"
+  git -C "$ROOT" ls-files -z | tar -c -C "$ROOT" --null -T - | tar -x -C "$home/clone"
+  npm ci --silent --omit=dev --prefix "$home/clone" --cache "$home/.npm"
   printf 'offline=true\nregistry=%s\n' "$(npm config get registry)" >"$home/.npmrc"
   install -Dm 600 -t "$home/.ssh" "$LAB_KEYS/id_ed25519" "$LAB_KEYS/known_hosts"
   mkdir "$home/our etcd"
@@ -154,7 +157,6 @@ END
 }
 
 @test 'H14: the jobs also run in a clone' {
-  git -C "$ROOT" ls-files -z | tar -c -C "$ROOT" --null -T - | as_operator sh -c 'mkdir clone && tar -x -C clone'
   typed 'mv hosts.yaml pki secrets backups ../clone; cd ../clone; npm ci --omit=dev; npx zx runbooks/20-jobs.ts --yes'
   on lb1 systemctl cat etcd-drift.service | grep -F /home/admin/clone/bin/zx.js
   run_job drift

@@ -43,7 +43,7 @@ test('the fixed paths and units in the templates are those of paths.ts', () => {
   )
   const fixed = /\/(?:etc|run|var|usr)\/[\w./-]*(?:etcd|haproxy)[\w./-]*|\b(?:etcd[\w-]*|haproxy)\.service/g
   // Only the template itself uses these.
-  const own = /^\/run\/etcd-|^\/etc\/prometheus\//
+  const own = /^\/run\/etcd-|^\/etc\/prometheus\/|^etcd-(renew|defragment)\./
   const withoutNotes = (name: string) => source(name).replace(/\{% #.*%\}/g, '')
   const found = withoutClients.flatMap(name => withoutNotes(name).match(fixed) ?? [])
   assert.ok(found.length > 20)
@@ -66,6 +66,12 @@ test('shellcheck finds nothing in any branch of the filled shell templates', nee
     'etcd-balancer.sh': [8404, 0].map(statsPort => ({ statsPort, port: 2379 })),
     'etcd-firewall.sh': [{}],
     'etcdctls.sh': [wrapperValues(old, member, 'tls'), wrapperValues(recent, member, 'plain')],
+    'jobs/send-message.sh': ['', "curl 'a b'"].map(command => ({
+      command,
+      inventory: '"/a"',
+      directory: '/a',
+      address: 'root',
+    })),
     'profile.d/etcd.sh': [old, recent].map(profileValues),
     'restic/environment.sh': [{ variables: [{ name: 'A', value: "it's $1" }], flags: ['--a', 'b c'] }],
   }

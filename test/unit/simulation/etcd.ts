@@ -102,6 +102,8 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
   /** The output of a script that queries etcd. `self` is undefined on a machine without a member. */
   const output = (m: Machine, script: string, self?: HostSpec): string | undefined => {
     if (script.startsWith('client_keys')) return 'complete'
+    // The clients of most tests have written keys.
+    if (script.startsWith('has_keys')) return script.includes('/web/') ? 'no' : 'yes'
     if (script.startsWith('running_etcd')) return m.runs ? m.startedWith?.join('\n') : ''
     if (script.startsWith('auth_state') && m.runs) return database.hasAuth ? 'on' : 'off'
     if (database.hasAuth && script.startsWith('users_and_roles')) return ONLY_ROOT

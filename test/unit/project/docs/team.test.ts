@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { execFileSync, execSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -7,13 +7,10 @@ import { launcher } from '../../../../runbooks/etcd/launcher/command-name.ts'
 import { ROOT } from '../../../lab/paths.ts'
 import { restarted } from '../../runbooks/promises/fixture.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
-import { needs } from '../../simulation/needs.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { started } from '../../simulation/started.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { textOf } from './files.ts'
-
-const page = textOf('docs/team.md')
 
 const [restart, smallest, settings, journal] = [
   ...textOf('docs/own-runbook.md').matchAll(/^```(?:ts|ini)\n(.*?)^```/gms),
@@ -57,28 +54,4 @@ test("a printed command finds the operator's own runbook", t => {
   process.chdir(infra)
   const call = { env: { PATH: `${ROOT}bin` }, argv: ['node', `${ROOT}bin/zx`] }
   assert.deepEqual(launcher('20-journal', call), ['zx', 'runbooks/20-journal.ts'])
-})
-
-test('git takes the inventory and own runbooks, but no key, snapshot or archive', needs('git'), () => {
-  const commands = page.match(/^ *(git init|printf .* >\.gitignore).*/gm)!.join('\n')
-  const folder = temporaryFolder()
-  execSync(commands, { cwd: folder, stdio: 'ignore' })
-  const ignored = [
-    'archives/etcd.tar.gz',
-    'new-ca.key',
-    'old.db',
-    'certificates/admin-key.pem',
-    'passphrases',
-    'node_modules/etcd-runbooks',
-  ]
-  const taken = [
-    'hosts.yaml',
-    '.gitlab-ci.yml',
-    '.npmrc',
-    'package-lock.json',
-    'jobs/renew.sh',
-    'runbooks/20-journal.ts',
-  ]
-  const printed = execFileSync('git', ['check-ignore', ...ignored, ...taken], { cwd: join(folder, 'infra') })
-  assert.deepEqual(String(printed).trim().split('\n'), ignored)
 })

@@ -46,6 +46,9 @@ export const NODE_SCENARIOS = {
   'a delivery to a node without Kubernetes': on(ACCESS, () => {}, {
     'access.k8s': { kubernetes: true, nodes: ['10.0.0.45'] },
   }),
+  'a delivery to a client that is not installed': on(ACCESS, () => {}, {
+    'access.web': { write: '/web/', nodes: ['10.0.0.45'], directory: '/etc/web', owner: 'web' },
+  }),
   '12-rotate-certificates without the keys of the CAs': on('12-rotate-certificates --ca', s =>
     ['client-ca.key', 'client-ca.crt', 'peer-ca.key', 'peer-ca.crt'].map(name => rmSync(s.local(name))),
   ),
