@@ -48,6 +48,7 @@ mkdir keys && cp -a "$LAB_KEYS" keys/
 install -m 644 "$INVENTORY" hosts.yaml
 remove_from_inventory lb2
 cat >>hosts.yaml <<END
+    pki: { leafDays: 365 }
     access:
       billing: /billing/
       reports: { write: [/reports/], httpGateway: true }
@@ -73,6 +74,7 @@ apply 12-rotate-certificates --ca peer --yes
 apply 08-backup --now
 apply 09-restore --snapshot latest --confirm-cluster stored
 confirmed 13-client-access
+[[ $(apply 13-client-access --help) != *--new-password* ]] || apply 13-client-access --new-password reports --yes
 apply all --yes
 
 for host in etcd{1,2,3,4} lb1; do copy_host "$host"; done
