@@ -21,7 +21,7 @@ export const groupCommands = (
   for (const command of commands) {
     const host = step.hosts.length === 1 ? step.hosts[0]! : command.host
     const name = command.step === step.title ? host : command.step
-    parts.set(name, [...(parts.get(name) ?? []), command])
+    parts.getOrInsert(name, []).push(command)
   }
 
   const groups = new Map<string, { names: string[]; lines: CommandLine[]; isExact: boolean }>()

@@ -40,9 +40,7 @@ export const grouped = (changes: ChangeNote[]): (ChangeNote & { hosts: string[] 
   const groups = new Map<string, ChangeNote & { hosts: string[] }>()
   for (const change of changes) {
     const key = JSON.stringify([change.what, change.how, change.diff])
-    const group = groups.get(key)
-    if (group) group.hosts.push(change.host)
-    else groups.set(key, { ...change, hosts: [change.host] })
+    groups.getOrInsert(key, { ...change, hosts: [] }).hosts.push(change.host)
   }
   return [...groups.values()]
 }

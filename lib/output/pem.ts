@@ -11,8 +11,8 @@ const describeBlock = (_: string, label: string, base64: string): string => {
   const fingerprint = createHash('sha256').update(der).digest('hex').slice(0, 8)
   if (label === 'X509 CRL') return `revocation list (${fingerprint})`
   const description = attempt(() => {
-    const { subject = 'no subject', validTo } = new X509Certificate(der)
-    return `${subject.replaceAll('\n', ', ')}, expires ${new Date(validTo).toISOString().slice(0, 10)}`
+    const { subject = 'no subject', validToDate } = new X509Certificate(der)
+    return `${subject.replaceAll('\n', ', ')}, expires ${validToDate.toISOString().slice(0, 10)}`
   })
   return `${description ?? 'corrupt certificate'} (${fingerprint})`
 }

@@ -59,7 +59,7 @@ export const trackProgress = (emit: Emit, dryRun = false) => {
     /** The steps of `work` belong to this runbook. */
     inRunbook: async (part: Heading, work: () => Promise<void>): Promise<void> => {
       const runbook = started(part.name) ?? part
-      if (!counts.has(runbook)) counts.set(runbook, { steps: 0, changed: 0, ok: 0 })
+      counts.getOrInsert(runbook, { steps: 0, changed: 0, ok: 0 })
       stack.push({ runbook, changedBefore: totals.changed })
       await work().finally(() => stack.pop())
       endSection()

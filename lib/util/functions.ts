@@ -14,9 +14,8 @@ export const memoize = <T>(work: (text: string) => T): ((text: string) => T) => 
   const known = new Map<string, { result: T; isUsed: boolean }>()
   caches.push(known)
   return text => {
-    const entry = known.get(text) ?? { result: work(text), isUsed: true }
+    const entry = known.getOrInsertComputed(text, () => ({ result: work(text), isUsed: true }))
     entry.isUsed = true
-    known.set(text, entry)
     return entry.result
   }
 }

@@ -5,10 +5,8 @@ import { attempt } from '../../../lib/util/functions.ts'
 
 /** Parses JSON. Integers above 2^53, such as member IDs, become strings. */
 export const parseEtcdJson = (text: string): unknown =>
-  JSON.parse(
-    text.replace(/"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g, token =>
-      /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${token}"` : token,
-    ),
+  JSON.parse(text, (_, value: unknown, { source = '' }: { source?: string } = {}) =>
+    !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? source : value,
   )
 
 /** An ID in the hex form that etcdctl takes as an argument. */

@@ -122,25 +122,33 @@ export const renderEnvironment = (input: SettingsInput): string =>
     })),
   })
 
-/** Removes quotes. `escaped` matches the escapes that apply inside double quotes. */
-const unquoted = (word: string, escaped: RegExp): string =>
-  // A quoted part, an escaped character, or a run of other characters.
-  word.replace(
-    /"((?:[^"\\]|\\.)*)"|'([^']*)'|\\(.)|([^\s"'\\]+)/gs,
-    (_, double?: string, single?: string, character?: string, rest?: string) =>
-      double?.replace(escaped, '$1') ?? single ?? character ?? rest ?? '',
+/** The name and the raw value of each variable in an EnvironmentFile. */
+export const VARIABLES = /(?<![^\r\n])[ \t]*(\w+)[ \t]*=([^\r\n]*)/g
+
+/** Parses an EnvironmentFile whose values have one line each. As in systemd, a quote after unquoted text is literal. */
+export const parseEnvironment = (text: string): Record<string, string> =>
+  Object.fromEntries(
+    [...text.matchAll(VARIABLES)].map(([, name, value = '']) => [
+      name,
+      value
+        .trim()
+        .replace(
+          /"((?:[^"\\]|\\.)*)"\s*|'([^']*)'\s*|.+/gs,
+          (rest, double?: string, single?: string) =>
+            double?.replace(/\\(["\\`$])/g, '$1') ?? single ?? rest.replace(/\\(.)/g, '$1'),
+        ),
+    ]),
   )
 
 /** The flag of a variable, without its prefix ETCD_: `DATA_DIR` → `data-dir`. */
 export const flagOfVariable = (name: string): string => name.toLowerCase().replaceAll('_', '-')
 
-/** Parses the ETCD_ variables of an EnvironmentFile. */
+/** The ETCD_ variables of an EnvironmentFile, as flags. */
 export const readEnvironment = (text: string): Flags =>
   Object.fromEntries(
-    text.split('\n').flatMap(line => {
-      const [, name, value = ''] = /^ETCD_(\w+)\s*=\s*(.*)/s.exec(line.trim()) ?? []
-      return name ? [[flagOfVariable(name), unquoted(value, /\\(["\\`$])/g)]] : []
-    }),
+    Object.entries(parseEnvironment(text.trimStart())).flatMap(([name, value]) =>
+      /^ETCD_./.test(name) ? [[flagOfVariable(name.slice('ETCD_'.length)), value]] : [],
+    ),
   )
 
 /** Quotes a word without control characters for ExecStart (systemd.service(5), "Command lines"). */
@@ -149,10 +157,18 @@ export const execWord = (word: string): string => {
   return /^[\w@%+=:,./$*-]+$/.test(literal) ? literal : `"${literal.replace(/["\\]/g, '\\$&')}"`
 }
 
+/** Removes the quotes and the escapes from a word of ExecStart. */
+const unquoted = (word: string): string =>
+  word.replace(
+    /"((?:[^"\\]|\\.)*)"|'([^']*)'|\\(.)/gs,
+    (_, double?: string, single?: string, character = '') =>
+      double?.replace(/\\(.)/gs, '$1') ?? single ?? character,
+  )
+
 /** Splits and unquotes an ExecStart line. */
 export const execWords = (line: string): string[] =>
   [...line.matchAll(/(?:"(?:[^"\\]|\\.)*"|'[^']*'|\\.|[^\s"'\\])+/gs)].map(([word]) =>
-    unquoted(word, /\\(.)/gs).replace(/%%|\$\$/g, pair => pair[0]!),
+    unquoted(word).replace(/%%|\$\$/g, pair => pair[0]!),
   )
 
 /** The quoted flags of a member, for `etcd.style: flags`. */

@@ -36,7 +36,7 @@ export type EtcdctlFault = { member: Member; cause: EtcdctlCause; why: string; n
 
 const certificateFault = async (member: Member, why: string): Promise<EtcdctlFault> => {
   const cas = readableCertificates((await member.text(clientCaFile)) ?? '')
-  const isCaExpired = cas.length > 0 && cas.every(ca => new Date(ca.validTo) < new Date())
+  const isCaExpired = cas.length > 0 && cas.every(ca => ca.validToDate < new Date())
   const cause = hasProvidedCertificates(member.cluster, 'client') ? 'provided' : 'certificate'
   return { member, cause, why, next: howToRenew(member, isCaExpired ? 'client CA' : 'admin') }
 }

@@ -82,7 +82,7 @@ export async function missingPackages(members: Host[]) {
       ({ name, versions }) => `${name} ${versions.slice(0, 3).join(' or ') || '(no such package)'}`,
     )
     const offer = `${manager} offers ${each.join(', ')}`
-    offers.set(offer, [...(offers.get(offer) ?? []), host])
+    offers.getOrInsert(offer, []).push(host)
   }
   const [newest] = lacking[0].packages[0]!.versions
   const fix = !newest

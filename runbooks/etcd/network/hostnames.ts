@@ -43,7 +43,7 @@ export const hostsEntries = ({ cluster }: Host): Resource[] => {
     if (!isIP(address)) continue
     const full = cluster.domain ? [`${name}.${cluster.domain}`] : []
     // Several names of one address share a line.
-    names.set(address, new Set([...(names.get(address) ?? []), ...full, name, hostname]))
+    for (const word of [...full, name, hostname]) names.getOrInsert(address, new Set()).add(word)
   }
   const lines = [...names].map(([address, words]) => [address, ...words].join(' '))
   return lines.length ? [hostsBlock(cluster.name, lines)] : []

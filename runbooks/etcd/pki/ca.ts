@@ -105,7 +105,7 @@ export const loadCa = (files: CaPaths, now: Date): Ca => {
     throw invalid(fault.what, canRotate ? runbookCommand('12-rotate-certificates') : fault.next)
   }
   const crossed = certificatesIn(textOf(crossSignedPath(files)) ?? '')
-  const chain = pemOf(crossed.filter(one => one.checkPrivateKey(key) && new Date(one.validTo) > now))
+  const chain = pemOf(crossed.filter(one => one.checkPrivateKey(key) && one.validToDate > now))
   return { certificate: facts.pem, key, chain, facts, files }
 }
 
@@ -115,5 +115,5 @@ export const isCaExpired = (cluster: ClusterSpec, kind: CaKind, now: Date): bool
   const files = caPaths(cluster, kind)
   const key = keyIn(readCaKey(files))
   const own = readCertificates(files).find(one => one.checkPrivateKey(key))
-  return own !== undefined && new Date(own.validTo) <= now
+  return own !== undefined && own.validToDate <= now
 }

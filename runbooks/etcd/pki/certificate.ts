@@ -54,8 +54,8 @@ export const inspectCertificate = memoize(pem =>
       organization: partOf(certificate.subject, 'O'),
       /** In hexadecimal, as openssl prints it. */
       serial: certificate.serialNumber,
-      notBefore: new Date(certificate.validFrom),
-      notAfter: new Date(certificate.validTo),
+      notBefore: certificate.validFromDate,
+      notAfter: certificate.validToDate,
       sans: parseSans(certificate.subjectAltName),
       purposes: (Object.keys(PURPOSES) as Purpose[]).filter(purpose => usages.includes(PURPOSES[purpose])),
       isCa: certificate.ca,
@@ -72,7 +72,7 @@ export const readableCertificates = (pem: string): X509Certificate[] =>
 export type CertificateFacts = NonNullable<ReturnType<typeof inspectCertificate>>
 
 /** `2026-09-01` */
-export const day = (date: string | Date): string => new Date(date).toISOString().slice(0, 10)
+export const day = (date: Date): string => date.toISOString().slice(0, 10)
 
 /** The form of the serial numbers that `serialAndDates` makes. */
 export const ISSUED_SERIAL = /^[4-7][\dA-F]{31}$/

@@ -1,14 +1,14 @@
 import type { X509Certificate } from 'node:crypto'
 import { hasSameKey, issuerAmong, nameOf, readableCertificates } from './certificate.ts'
 
-const endOf = ({ validTo }: X509Certificate) => Date.parse(validTo)
+const endOf = ({ validToDate }: X509Certificate) => validToDate.getTime()
 
 const isSameCa = (a: X509Certificate, b: X509Certificate) =>
   a === b || (a.ca && b.ca && a.subject === b.subject && a.issuer === b.issuer && hasSameKey(a, b))
 
 /** Replaces each CA with its renewed version, if the list has one that is already valid. Go and OpenSSL use that version. */
 export const newestVersions = (certificates: X509Certificate[], now: Date): X509Certificate[] => {
-  const started = certificates.filter(one => new Date(one.validFrom) <= now)
+  const started = certificates.filter(one => one.validFromDate <= now)
   const newestFirst = started.toSorted((a, b) => endOf(b) - endOf(a))
   return [...new Set(certificates.map(one => newestFirst.find(other => isSameCa(one, other)) ?? one))]
 }
@@ -48,7 +48,7 @@ export const endingIssuer = (pem: string, cas: string, now: Date) => {
   const [leaf, ...issuers] = certificationPath(pem, cas, now)
   const [first] = issuers.toSorted((a, b) => endOf(a) - endOf(b))
   if (!first || endOf(first) > endOf(leaf!)) return undefined
-  return { name: nameOf(first.subject), notAfter: new Date(first.validTo) }
+  return { name: nameOf(first.subject), notAfter: first.validToDate }
 }
 
 /** The `endingIssuer`, if it expires before the certificate. The certificate stops working at that time. */

@@ -53,9 +53,9 @@ const opened = new Map<string, KeyObject>()
 /** Parses a PEM key in PKCS#8, PKCS#1 or SEC 1 form. @throws Error if it is invalid or still locked */
 export const openKey = (text: Secret, passphrase?: Secret): KeyObject => {
   const pem = new TextDecoder().decode(text.reveal())
-  const key = opened.get(pem) ?? createPrivateKey({ key: pem, passphrase: passphrase?.reveal() })
-  opened.set(pem, key)
-  return key
+  return opened.getOrInsertComputed(pem, () =>
+    createPrivateKey({ key: pem, passphrase: passphrase?.reveal() }),
+  )
 }
 
 /** Whether a key needs a passphrase. */

@@ -68,15 +68,15 @@ export const faultsOf = ([leaf, ...chain]: X509Certificate[], expected: Expectat
 
 /** `which` starts the sentence if the certificate is an issuer. */
 const dateFault = (certificate: X509Certificate, now: Date, which = ''): Fault | undefined => {
-  if (new Date(certificate.validFrom) > now)
+  if (certificate.validFromDate > now)
     return {
-      what: `${which}is not valid before ${day(certificate.validFrom)}`,
+      what: `${which}is not valid before ${day(certificate.validFromDate)}`,
       because: 'members and clients refuse it until then',
       next: 'check the clock of this machine (date -u). If the clock is right, reissue the certificate',
     }
-  if (new Date(certificate.validTo) > now) return
+  if (certificate.validToDate > now) return
   return {
-    what: `${which}expired on ${day(certificate.validTo)}`,
+    what: `${which}expired on ${day(certificate.validToDate)}`,
     because: 'members and clients refuse it',
     next: 'renew it, replace the file, and run this again',
   }

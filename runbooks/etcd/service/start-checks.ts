@@ -97,7 +97,7 @@ export const unusablePair = async (
   const what = cas.length
     ? (fault?.what ?? 'or key was changed after the installation')
     : `needs the ${kind} CA file, which is missing or damaged`
-  const hasExpiredCa = cas.length > 0 && cas.every(({ validTo }) => new Date(validTo) <= now)
+  const hasExpiredCa = cas.length > 0 && cas.every(({ validToDate }) => validToDate <= now)
   return refused(`its ${name === 'client' ? 'admin' : name} certificate ${what}`, {
     kind: 'certificate',
     because: fault?.because ?? 'etcd does not start if a certificate and its key do not match',

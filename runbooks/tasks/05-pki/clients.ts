@@ -38,7 +38,7 @@ async function cutsOffClients(member: Host): Promise<boolean> {
     member.text(pair('server').certificate),
   ])
   const installed = readableCertificates(pem)
-  if (tlsPhase === 'plain' || !installed[0] || new Date(installed[0].validTo) < new Date()) return false
+  if (tlsPhase === 'plain' || !installed[0] || installed[0].validToDate < new Date()) return false
   const ofSigningCa = () => {
     const { certificate, chain } = loadCa(caPaths(cluster, 'client'), new Date())
     return readableCertificates(certificate + chain)

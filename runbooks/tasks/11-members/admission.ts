@@ -54,7 +54,7 @@ const refusesConnections = async (member: Member, leader: Member): Promise<Probl
   const isInvalidAt = (time: number) =>
     readableCertificates(pem)
       .slice(0, 1)
-      .some(one => time < Date.parse(one.validFrom) || time > Date.parse(one.validTo))
+      .some(one => time < one.validFromDate.getTime() || time > one.validToDate.getTime())
   if (!pem || isInvalidAt(Date.now()))
     return refused(`the peer certificate of ${leader.name} is missing or has expired`, {
       next: installCertificates(leader),

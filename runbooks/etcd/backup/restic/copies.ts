@@ -33,10 +33,8 @@ const list = async (cluster: Cluster): Promise<Listing> => {
 const listings = new WeakMap<FactCache, Promise<Listing>>()
 
 /** The copies in `backup.elsewhere`, read once in a run. It never throws, so other backups stay usable. */
-export const copiesElsewhere = (cluster: Cluster): Promise<Listing> => {
-  if (!listings.has(cluster.facts)) listings.set(cluster.facts, list(cluster))
-  return listings.get(cluster.facts)!
-}
+export const copiesElsewhere = (cluster: Cluster): Promise<Listing> =>
+  listings.getOrInsertComputed(cluster.facts, () => list(cluster))
 
 /** The backups on the members, then those on this machine, then the copies in restic, which can take 30 s. */
 export const allBackups = async (cluster: Cluster, withCopies = true): Promise<Backup[]> => [

@@ -5,7 +5,7 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { attempt } from '../../../../lib/util/functions.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { listed } from '../../../../lib/util/text.ts'
-import { environmentValue, parseYaml } from '../../config/formats.ts'
+import { environmentValue, parseYaml, VARIABLES } from '../../config/formats.ts'
 import { yaml } from '../../config/yaml.ts'
 import { LOGIN } from '../../inventory/formats.ts'
 import { readSmallFile, realPath } from './files.ts'
@@ -27,20 +27,8 @@ const OPTIONS = { version: '1.1', uniqueKeys: false, logLevel: 'error' } as cons
 export const asValues = (value: unknown): Values | undefined =>
   value instanceof Object && !Array.isArray(value) ? (value as Values) : undefined
 
-const VARIABLES = /^[ \t]*(\w+)[ \t]*=(.*)/gm
 /** A backslash or an open quote continues a value on the next line. */
 const CONTINUED = /\\$|^[ \t]*\w+[ \t]*=[ \t]*("[^"\n]*|'[^'\n]*)$/m
-
-/** The variables of a file for EnvironmentFile=, without their quotes. */
-export const parseEnvironment = (text: string): Values =>
-  Object.fromEntries(
-    [...text.matchAll(VARIABLES)].map(([, name, value = '']) => [
-      name,
-      value
-        .trim()
-        .replace(/^"(.*)"$|^'(.*)'$/, (_, double, single) => double?.replace(/\\(["\\`$])/g, '$1') ?? single),
-    ]),
-  )
 
 /** Follows links. @throws Problem if the file is missing, or if an edit could not write it back as it is */
 export const readSettings = async (node: Host, link: string, parse: (text: string) => Values | undefined) => {

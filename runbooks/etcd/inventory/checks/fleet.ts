@@ -14,7 +14,7 @@ type Routers = Map<number, { name: string; bits: string; prefix: number }[]>
 const sharedRouterId = ({ name, virtualAddress }: ClusterSpec, { error }: Reporter, routers: Routers) => {
   const { address, prefix, routerId } = virtualAddress!
   const bits = addressBits(address)
-  const earlier = routers.get(routerId) ?? []
+  const earlier = routers.getOrInsert(routerId, [])
   // The inventory does not describe networks, so assume at least a /24 or a /64.
   const network = (other: number) => bits.slice(0, Math.min(prefix, other, isIPv6(address) ? 64 : 24))
   const same = earlier.find(
@@ -25,7 +25,7 @@ const sharedRouterId = ({ name, virtualAddress }: ClusterSpec, { error }: Report
       `virtualAddress ${address} has the same VRRP id as cluster ${same.name}, ${routerId}. Change virtualAddress.routerId`,
       'virtualAddress.routerId',
     )
-  else routers.set(routerId, [...earlier, { name, bits, prefix }])
+  else earlier.push({ name, bits, prefix })
 }
 
 /** A machine is in one cluster only. A virtual IP and its VRRP id must be unique. */
@@ -35,8 +35,7 @@ export const checkFleet = (all: ClusterSpec[], source: InventorySource): void =>
   for (const cluster of all)
     for (const host of hostsOf(cluster)) {
       const { name, address, peerAddress } = host
-      const owner = machines.get(address) ?? { cluster, name }
-      machines.set(address, owner)
+      const owner = machines.getOrInsert(address, { cluster, name })
       peers.set(peerAddress, { cluster, name })
       if (owner.cluster !== cluster)
         reporterFor(cluster, source).error(

@@ -9,6 +9,7 @@ import {
   execWord,
   execWords,
   flagsOf,
+  parseEnvironment,
   readEnvironment,
   readFlags,
   renderEnvironment,
@@ -49,6 +50,20 @@ test('any value survives a round trip through an EnvironmentFile', async () => {
       assert.deepEqual(readEnvironment(text), { a, 'b-c': b })
     }),
   )
+})
+
+test('a value of an EnvironmentFile is read as systemd reads it', () => {
+  const VALUES = [
+    ['a"b"c #d ', 'a"b"c #d'],
+    [String.raw`a\b\\c`, String.raw`ab\c`],
+    [String.raw` "a\b\$" 'c\' d"e"`, String.raw`a\b$c\d"e"`],
+    ['"a"\r', 'a'],
+  ]
+  for (const [raw, value] of VALUES) {
+    const text = `# ETCD_B=1\n ETCD_A =${raw}\nC=\n`
+    assert.deepEqual(parseEnvironment(text), { ETCD_A: value, C: '' })
+    assert.deepEqual(readEnvironment(text), { a: value })
+  }
 })
 
 test('flags are read as Go reads them', () => {

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { parseEnvironment } from '../../../../runbooks/etcd/clients/nodes/settings.ts'
-import { parseYaml } from '../../../../runbooks/etcd/config/formats.ts'
+import { parseEnvironment, parseYaml } from '../../../../runbooks/etcd/config/formats.ts'
 import { commandsOf, sampleOf } from '../../simulation/kill.ts'
 import { isActive, rejectNewFiles, UNITS, writeFile } from '../../simulation/nodes.ts'
 import { PATRONI_FILE, VIP_FILE } from '../../simulation/patroni.ts'

@@ -2,6 +2,7 @@ import { failed, runbookCommand } from '../../../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../../../lib/steps/host.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { attempt } from '../../../../../lib/util/functions.ts'
+import { parseEtcdJson } from '../../../cluster/etcdctl-json.ts'
 import { inspect, type Member } from '../../../cluster/state.ts'
 import { memberToSearch } from '../../search.ts'
 
@@ -12,7 +13,7 @@ export const PAUSE_MARKER = 'paused-by-etcd-runbooks'
 
 /** `revision` and `lease` are decimal texts, because they can exceed 2^53. */
 type Key = { value: Buffer; revision: string; lease?: string }
-type KeyJson = { key: string; value?: string; mod_revision: string; lease?: string }
+type KeyJson = { key: string; value?: string; mod_revision: string | number; lease?: string | number }
 
 export type PatroniKeys = {
   /** The member that has answered. */
@@ -36,14 +37,15 @@ export const showsPause = (key?: Key): boolean => Boolean(objectIn(key).pause)
 
 const keysIn = (json: string, prefix: string) =>
   attempt(() => {
-    const answer = JSON.parse(json.replace(/"(mod_revision|lease)":(\d+)/g, '"$1":"$2"'))
-    const { kvs = [], more }: { kvs?: KeyJson[]; more?: boolean } = answer
+    const { kvs = [], more } = parseEtcdJson(json) as { kvs?: KeyJson[]; more?: boolean }
     const decode = (base64 = '') => Buffer.from(base64, 'base64')
-    const isValid = kvs.every(({ mod_revision, lease = '0' }) => /^\d{2,40}$/.test(mod_revision + lease))
+    const isValid = kvs.every(({ mod_revision, lease = 0 }) =>
+      /^\d{1,20} \d{1,20}$/.test(`${mod_revision} ${lease}`),
+    )
     if (more || !isValid) return undefined
-    return kvs.map(({ key, value, mod_revision: revision, lease }): [string, Key] => [
+    return kvs.map(({ key, value, mod_revision, lease }): [string, Key] => [
       String(decode(key)).slice(prefix.length),
-      { value: decode(value), revision, lease },
+      { value: decode(value), revision: String(mod_revision), lease: lease?.toString() },
     ])
   })
 

@@ -1,21 +1,14 @@
 import { basename } from 'node:path'
 import { isPath } from '../../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../../lib/steps/host.ts'
-import { parseYaml, readFlags } from '../../../config/formats.ts'
+import { parseEnvironment, parseYaml, readFlags } from '../../../config/formats.ts'
 import { type ClientFolder, clientNames } from '../../access.ts'
 import { areCurrent, entriesIn } from '../../nodes/endpoints.ts'
 import { folderText } from '../../nodes/files.ts'
 import type { NodeFile } from '../../nodes/layout.ts'
 import type { Login } from '../../nodes/login.ts'
 import { type RunningProgram, unknownLayout } from '../../nodes/processes.ts'
-import {
-  type Edits,
-  editEnvironment,
-  editYaml,
-  parseEnvironment,
-  readSettings,
-  settingsFile,
-} from '../../nodes/settings.ts'
+import { type Edits, editEnvironment, editYaml, readSettings, settingsFile } from '../../nodes/settings.ts'
 
 // vip-manager watches the key of Patroni's leader, with Patroni's certificate and login.
 // Its settings are in the file of --config, or in variables: `etcd-user` is VIP_ETCD_USER.

@@ -6,11 +6,10 @@ import {
   type Edits,
   editEnvironment,
   editYaml,
-  parseEnvironment,
   readSettings,
   settingsFile,
 } from '../../../../../runbooks/etcd/clients/nodes/settings.ts'
-import { parseYaml } from '../../../../../runbooks/etcd/config/formats.ts'
+import { parseEnvironment, parseYaml } from '../../../../../runbooks/etcd/config/formats.ts'
 import { FILE } from '../../../simulation/fake-hosts.ts'
 import { answering } from '../../network/fixture.ts'
 
