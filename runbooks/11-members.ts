@@ -1,23 +1,26 @@
-// Gives the cluster the members of the inventory, or replaces a damaged member.
+// Gives the cluster the members of the inventory. For --replace, see tasks/11-members/replace-steps.ts.
 //
-// By hand, to replace etcd2. A new member needs only steps 3 to 5, which are in tasks/11-members/join-steps.ts:
-//   1. on etcd2: systemctl stop etcd, and rename its data directory
-//   2. etcdctl member remove OLD_ID
-//   3. etcdctl member add etcd2 --peer-urls=https://10.0.0.12:2380 --learner
-//   4. on etcd2: set initial-cluster-state: existing, and systemctl start etcd
-//   5. etcdctl member promote NEW_ID
+// By hand, to add etcd4. These commands are in tasks/11-members/join-steps.ts:
+//   etcdctl member add etcd4 --peer-urls=https://10.0.0.14:2380 --learner
+//   on etcd4: set initial-cluster-state: existing, and systemctl start etcd
+//   etcdctl member promote NEW_ID
+//
+// By hand, to remove etcd2:
+//   etcdctl move-leader OTHER_ID    # only if etcd2 is the leader
+//   on etcd2: systemctl disable --now etcd
+//   etcdctl member remove OLD_ID
 
 import { notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { noFile } from '../lib/resources/files.ts'
 import { except, type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
 import { partOf, type Run } from '../lib/steps/run.ts'
-import { recheck, waitFor } from '../lib/steps/wait.ts'
+import { recheck } from '../lib/steps/wait.ts'
 import { names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
 import datadir, { createDataDirectories } from './03-datadir.ts'
-import settings, { memberSettings } from './04-cluster.ts'
+import settings from './04-cluster.ts'
 import pki from './05-pki.ts'
 import tls, { installWrapperAndTest } from './06-tls.ts'
 import haproxy, { setUpLoadBalancers } from './07-haproxy.ts'
@@ -26,17 +29,14 @@ import { changeCredentials } from './etcd/clients/credentials.ts'
 import { foldersWithNodes } from './etcd/clients/nodes/delivery.ts'
 import { protectClients } from './etcd/clients/programs/index.ts'
 import { updateFolders } from './etcd/clients/update-folders.ts'
-import { remindToStartUnits } from './etcd/cluster/dependent-units.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { membersThatLeft, revokedLoadBalancers, whoLeft } from './etcd/cluster/former-members.ts'
-import { isOutsider, newAddress } from './etcd/cluster/identity.ts'
+import { newAddress } from './etcd/cluster/identity.ts'
 import { unlistedVoters, votes } from './etcd/cluster/liveness.ts'
-import { type Marker, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { hasQuorum } from './etcd/cluster/quorum.ts'
-import { inspect, inspectMember, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
+import { inspect, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
 import { hostsInMove, oldMembers } from './etcd/cluster/unfinished-move.ts'
-import { REPLACING } from './etcd/cluster/unfinished-operation.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
 import { isRevocable, unownedCertificates } from './etcd/health/unowned-certificates.ts'
 import { leftMarker, moveMarker, UNIT } from './etcd/inventory/paths.ts'
@@ -48,24 +48,13 @@ import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { removeEntry } from './etcd/service/remove-entry.ts'
 import { stopMember } from './etcd/service/replace-data.ts'
-import { etcdService, transferLeadership } from './etcd/service/restart.ts'
 import { confirmSetAside } from './etcd/service/set-aside.ts'
 import { harmOfStop } from './etcd/service/stop-harm.ts'
-import {
-  hostsBeforeJoins,
-  planRevocation,
-  retireLostCertificates,
-  revokeReplaced,
-} from './tasks/11-members/certificates.ts'
+import { hostsBeforeJoins } from './tasks/11-members/certificates.ts'
 import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
 import { finishAll } from './tasks/11-members/finish.ts'
-import { addMembers, emptyDataDirectory, finishJoin, joinCluster } from './tasks/11-members/join-steps.ts'
-import {
-  confirmJoins,
-  inJoinOrder,
-  joiningMembers,
-  unreachableUntilMoved,
-} from './tasks/11-members/joining.ts'
+import { addMembers } from './tasks/11-members/join-steps.ts'
+import { confirmJoins, joiningMembers, unreachableUntilMoved } from './tasks/11-members/joining.ts'
 import {
   cannotRemove,
   canStopBeforeRemoval,
@@ -77,21 +66,8 @@ import {
 } from './tasks/11-members/leaving.ts'
 import { keepLoadBalancersServing } from './tasks/11-members/load-balancers.ts'
 import { AFTER_MOVE, showPlan, showRetirement } from './tasks/11-members/plan.ts'
-import {
-  canResumeJoin,
-  effectsOf,
-  needsCertificates,
-  resetMachine,
-  restoreTools,
-  useRunningSettings,
-} from './tasks/11-members/replace.ts'
-import {
-  cannotReplace,
-  checkReplacement,
-  harmOfReplacement,
-  REPLACE_EXCEPTIONS,
-  replacedHosts,
-} from './tasks/11-members/replace-checks.ts'
+import { REPLACE_EXCEPTIONS, replacedHosts } from './tasks/11-members/replace-checks.ts'
+import { replaceMembers } from './tasks/11-members/replace-steps.ts'
 import {
   isEnabled,
   releaseVirtualIp,
@@ -146,7 +122,7 @@ export default runbook(
     const { cluster, options, check, include } = run
     if (options.own.has('replace')) return replaceMembers(run, replacedHosts(run.members, options))
 
-    // Check, show the plan, and ask. No host changes before these questions.
+    // 1. Check, show the plan, and ask. No host changes before these questions.
     let state = await inspect(cluster)
     await check('Check that the remaining members have quorum', noQuorumAfterRemoval(state))
     await check('Check that empty members have a cluster to join', nothingToJoin(state))
@@ -173,7 +149,7 @@ export default runbook(
       })
     const joining = await confirmJoins(run, [], retired)
 
-    // Prepare the new machines. With new certificates, the old data of a former member would look current.
+    // 2. Prepare the new machines. With new certificates, the old data of a former member would look current.
     const withOldData = (await inspectMembers(returning)).filter(member => member.hasData && !member.leftAt)
     await retireMachines(run, withOldData)
     const noMarker = () => [noFile(leftMarker)]
@@ -189,6 +165,7 @@ export default runbook(
     await include(pki, undefined, await hostsBeforeJoins(run, joining))
     if (stillMembers.length) await recordCertificateSerials(run, { leaving: stillMembers })
 
+    // 3. Add and remove the members.
     // A member that does not vote blocks every join, so it leaves first. A member that votes helps quorum, so it leaves last.
     state = await inspect(cluster)
     const entries = unlistedMembers(state).filter(({ id }) => confirmed.includes(id))
@@ -208,7 +185,7 @@ export default runbook(
     await retireHosts(run, leaving)
     await revokeCertificates(run, retired, stillMembers)
 
-    // This also restarts members at their new addresses. Until then, they need their old certificates.
+    // 4. Update the settings. Members restart at their new addresses here, and need their old certificates until then.
     await keepLoadBalancersServing(run)
     await include(settings, undefined, await hostsToUpdate(run))
     if (!options.dryRun) {
@@ -222,6 +199,7 @@ export default runbook(
         }),
       )
 
+    // 5. Update the wrapper, the load balancers, the backups and the firewall.
     await releaseVirtualIp(run, leaving)
     await finishAll(run, [
       () => include(partOf(tls, installWrapperAndTest)),
@@ -236,70 +214,6 @@ export default runbook(
       run.suggest(['a load balancer has left too. Revoke its certificate:', runbookCommand('07-haproxy')])
   },
 )
-
-/** --replace restarts no other member, so pending edits and unfinished work elsewhere cannot block it. */
-async function replaceMembers(run: Run, hosts: Host[]) {
-  const { cluster, options, include } = run
-
-  // 1. Check the other members, and ask.
-  await useRunningSettings(run, hosts)
-  await checkReplacement(run, hosts)
-  await remindToStartUnits(hosts)
-  const issuesCertificates = await needsCertificates(run, hosts)
-  const revoked = await planRevocation(run, hosts, issuesCertificates)
-  const resuming = await hostsWhere(await inspectMembers(hosts), canResumeJoin)
-  await confirmSetAside(run, except(hosts, resuming), {
-    question: await effectsOf(hosts, revoked.length > 0),
-  })
-  await updatePeerUrls({ ...run, members: except(run.members, hosts) })
-  await retireLostCertificates(run, hosts, revoked)
-
-  // 2. Stop etcd and rename the data. The stop of a leader can cause an election, so the check waits.
-  const hasMajority = () => stopIf(waitFor(cluster, () => cannotReplace(hosts), 10))
-  for (const host of hosts) {
-    if (await canResumeJoin(await inspectMember(host))) continue
-    const marker: Marker = {
-      format: 1,
-      again: REPLACING,
-      stage: 'stopping',
-      timestamp: timestampFor(options),
-    }
-    await resetMachine(run, host, marker, async () => {
-      await hasMajority()
-      // A later refusal would leave the first member stopped.
-      if (host === hosts[0]) await recheck(cluster, () => harmOfReplacement(run, hosts))
-    })
-    await emptyDataDirectory(run, host, marker, async () => {
-      await protectClients(run, [host])
-      await hasMajority()
-      await drain(cluster, host)
-      if (isOutsider(await inspectMember(host))) return
-      // The etcdctl of this member may be broken. etcd also transfers leadership when it stops.
-      await transferLeadership(host).catch(hasMajority)
-    })
-  }
-
-  // 3. Repair the machine.
-  await include(install, undefined, hosts)
-  await include(unit, undefined, hosts)
-  await include(partOf(datadir, createDataDirectories), undefined, hosts)
-  if (issuesCertificates) {
-    await include(pki, undefined, hosts)
-    await recordCertificateSerials(run)
-  }
-
-  // 4. Join. The final settings differ only in keys for the first start, so etcd does not restart.
-  for (const host of inJoinOrder(await inspectMembers(hosts))) {
-    await joinCluster(run, host)
-    if (!options.dryRun)
-      await run.rolling(`Write the final settings of ${host.name}`, [host], memberSettings, etcdService(run))
-    await finishJoin(run, host)
-  }
-
-  // 5. Revoke the certificates that the machine has lost.
-  await revokeReplaced(run, hosts, revoked)
-  await restoreTools(run, hosts)
-}
 
 /** etcd adds no member while a voting member is down. A member with a new address needs new settings to start. */
 async function startVoters({ members, include }: Run) {
