@@ -32,7 +32,7 @@ const only = ({ cluster }: Restorable, ...names: string[]): ClusterSpec => ({
   members: cluster.members.filter(({ name }) => names.includes(name)),
 })
 
-describe('An old inventory does no harm', () => {
+describe('An old inventory is caught only in part', () => {
   test('a restore is refused if the cluster has grown', async () => {
     const w = restorable()
     w.addBackup('etcd1', snapshotOf(1))
