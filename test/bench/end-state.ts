@@ -1,5 +1,6 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { linesOf } from '../../lib/util/text.ts'
 import { refusesStartWithoutData } from '../../runbooks/etcd/config/unit.ts'
 import { network } from '../lab/addresses.ts'
 import { diskOf } from '../lab/disk.ts'
@@ -53,19 +54,27 @@ const usersOf = async (lab: string, host: string): Promise<Map<number, string>> 
   )
 }
 
-/** The new files, the services, the cluster, and whether a backup exists. */
+/** Whether authentication is on, each user with its roles, and all roles. The revision only counts the changes. */
+const ACCESS = `[ -x /opt/etcd/bin/etcdctls ] || exit 0
+PATH=/opt/etcd/bin:$PATH
+etcdctls auth status | grep -v Revision
+for user in $(etcdctls user list); do etcdctls user get "$user" | paste -sd ' '; done
+etcdctls role list | sed 's/^/Role: /'`
+
+/** The new files, the services, the cluster, its authentication, and whether a backup exists. */
 export const endState = async (lab: TestLab): Promise<string[]> => {
   const now = existing(lab.name)
   const each = await Promise.all(
     now.hosts.map(async each => {
       const host = each.name
-      const [entries, users, state, backups] = await Promise.all([
+      const [entries, users, state, access, backups] = await Promise.all([
         changedOn(lab.name, host, 'checkpoint'),
         usersOf(lab.name, host),
         stateOf(now, each),
+        lab.on(host, ['sh', '-ec', ACCESS]),
         lab.on(host, ['sh', '-c', 'ls /var/backups/etcd/*/*.json 2>/dev/null || :']),
       ])
-      const lines = [...entries.flatMap(entry => lineOf(entry, users) ?? []), ...state]
+      const lines = [...entries.flatMap(entry => lineOf(entry, users) ?? []), ...state, ...linesOf(access)]
       return { lines: lines.map(line => `${host} ${line}`), backups: backups.trim() !== '' }
     }),
   )

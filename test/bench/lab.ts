@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { parse, stringify } from 'yaml'
 import { type ClusterSpec, selectClusters } from '../../runbooks/etcd/inventory/cluster.ts'
 import { load } from '../../runbooks/etcd/inventory/load.ts'
@@ -17,12 +17,9 @@ import { timed } from './measure.ts'
 /** The flags for a lab of three members and a load balancer. */
 const THREE_AND_ONE = ['--members', '3', '--lbs', '1']
 
-/** Provides three empty members and a load balancer during `use`. Like the playbooks, the inventory has no authentication. */
+/** Provides three empty members and a load balancer during `use`. The inventory has the default settings. */
 export const withHosts = <T>(use: (lab: TestLab) => Promise<T>, name = 'bench'): Promise<T> =>
-  withLab(name, THREE_AND_ONE, async lab => {
-    await appendFile(lab.inventory, '    authentication: false\n')
-    return use(lab)
-  })
+  withLab(name, THREE_AND_ONE, use)
 
 /** The same, after all.ts. */
 export const withCluster = <T>(use: (lab: TestLab) => Promise<T>): Promise<T> =>

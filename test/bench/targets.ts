@@ -17,12 +17,13 @@ const MANY_KEYS = '5 million keys'
 
 /** The figures with a target, in display order. */
 export const TARGETS: Target[] = [
-  { ratio: 'noop_vs_ansible', means: 'nothing to do: times faster than careful Ansible', least: 15 },
+  { ratio: 'noop_vs_ansible', means: 'nothing to do: times faster than careful Ansible', least: 25 },
+  { ratio: 'noop_rtts', means: 'nothing to do: sequential round trips', most: 12 },
   { ratio: 'noop_vs_mitogen', means: 'nothing to do: times faster than Ansible with Mitogen', least: 1 },
   {
     ratio: 'fresh_vs_ansible',
     means: 'new cluster: times faster than the faster playbook without Mitogen',
-    least: 2,
+    least: 3,
   },
   { ratio: 'fresh_vs_mitogen', means: 'new cluster: times faster than Ansible with Mitogen', least: 1 },
   {
@@ -53,7 +54,7 @@ export const TARGETS: Target[] = [
   {
     ratio: 'restore_vs_floor',
     means: 'restore, up to the stop of the members: times slower than plain commands',
-    most: 1.5,
+    most: 1.3,
     database: LARGE,
   },
   {
@@ -127,7 +128,6 @@ export const MEASUREMENTS: Target[] = [
     unit: 's',
   },
   { ratio: 'noop_vs_floor', means: 'nothing to do: times slower than plain sh, without the start of zx' },
-  { ratio: 'noop_rtts', means: 'nothing to do: sequential round trips' },
   { ratio: 'fresh_vs_careful', means: 'new cluster: times faster than careful Ansible' },
   { ratio: 'fresh_vs_floor', means: 'new cluster: times slower than plain sh without checks' },
   {

@@ -11,5 +11,8 @@ ss -Hltn
 df -kP /var/lib/etcd
 set -- -fsS --cacert /etc/etcd/ssl/client-ca.crt --cert /etc/etcd/ssl/client/tls.crt --key /etc/etcd/ssl/client/tls.key
 member=https://127.0.0.1:2379
-curl "$@" "$member/health" "$member/version" --next "$@" -d '{}' "$member/v3/cluster/member/list" \
-  --next "$@" -d '{}' "$member/v3/maintenance/status"
+curl "$@" "$member/health" "$member/version"
+# With authentication, the HTTP gateway refuses a certificate that has a common name.
+/opt/etcd/bin/etcdctls member list
+/opt/etcd/bin/etcdctls --endpoints="$member" endpoint status
+/opt/etcd/bin/etcdctls auth status

@@ -17,4 +17,8 @@ install -d -o etcd -g etcd -m 700 "/var/lib/etcd/$name.etcd"
 install -d -m 700 "/var/backups/etcd/$cluster"
 systemctl daemon-reload
 systemctl enable --quiet --now etcd.service etcd-backup.timer
-[ "$name" != "$first" ] || systemctl start etcd-backup.service
+[ "$name" = "$first" ] || exit 0
+/opt/etcd/bin/etcdctls user add root --no-password
+/opt/etcd/bin/etcdctls user grant-role root root
+/opt/etcd/bin/etcdctls auth enable
+systemctl start etcd-backup.service

@@ -11,6 +11,10 @@
   hosts: members
   roles: [member]
 
+- name: Authentication
+  hosts: members[0]
+  roles: [authentication]
+
 - name: Load balancers
   hosts: balancers
   roles: [haproxy]

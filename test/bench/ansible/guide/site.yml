@@ -104,6 +104,11 @@
     - name: Start etcd
       ansible.builtin.shell: systemctl enable etcd && systemctl start etcd
 
+    - name: Switch authentication on
+      ansible.builtin.shell: etcdctls user add root --no-password && etcdctls user grant-role root root && etcdctls auth enable
+      environment: { PATH: '/opt/etcd/bin:/usr/bin:/bin' }
+      run_once: true
+
     - name: Look at the cluster
       ansible.builtin.shell: /opt/etcd/bin/etcdctls endpoint health
 

@@ -27,7 +27,7 @@ const results = merged(
 test('the page shows each result next to its target', () => {
   const text = withResults(page, results)
   assert.match(text, /\| `backup_vs_floor` \| 2.5 \| ≤ 1.5 \| \*\*not met\*\* \|/)
-  assert.match(text, /\| `noop_rtts` \| 13 \| almost empty \|/)
+  assert.match(text, /\| `noop_rtts` \| 13 \| ≤ 12 \| \*\*not met\*\* \| almost empty \|/)
   assert.match(text, /\| ours \| 100 ms \| 1\.10 s \| 1\.10 s – 1\.10 s \| 0\.40 s \| 1 \|/)
   assert.match(text, /Measured on 2026-01-02 at abc1234 on 2 cores\. The database was almost empty\./)
   assert.match(text, /!\[rtt\]\(plots\/rtt\.svg\)/)
