@@ -50,6 +50,7 @@ import { cancelGiveUp, giveUp, remainingAfterLoss, resumeOrGiveUp } from './task
 import { SKIPPED_GUARDS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
+import { suspectLinks } from './tasks/09-restore/links.ts'
 import { removeOldServers } from './tasks/09-restore/load-balancers.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import { endRestore } from './tasks/09-restore/next-steps.ts'
@@ -241,7 +242,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   await run.ensure('Raise the quota', withLowerQuota, raisedQuota)
 
   // 5. Start the new cluster.
-  await startNewCluster(run, notStarted, marker)
+  await startNewCluster(run, notStarted, marker).catch(suspectLinks(run, marker))
 
   // 6. Apply `access` first, because the old rights work until then. Its problem stops the run only at the end.
   const withoutAccess = await applyAccess(run, members, marker)

@@ -1,3 +1,4 @@
+import { stopIf } from '../../../lib/errors/problem.ts'
 import { parentDirectory } from '../../03-datadir.ts'
 import type { Source } from '../../etcd/backup/catalog.ts'
 import { giveDataParentsToRoot } from '../../etcd/cluster/directories.ts'
@@ -7,6 +8,7 @@ import { cannotRestore, cannotResume, outdatedPreparation } from './checks.ts'
 import { chooseSnapshot, fetchedSnapshot, findSnapshot } from './choose-snapshot.ts'
 import { clientsNotReady, confirmRestore } from './clients.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './from-survivor.ts'
+import { cannotFormCluster } from './links.ts'
 import { confirmResume } from './new-cluster.ts'
 import { includedMembers, type RestoreRun, validateOptions } from './options.ts'
 import { restoreQuestion, showComparison } from './preview.ts'
@@ -39,9 +41,9 @@ export async function prepareMembers(run: RestoreRun) {
 /** A backup, or the data of a survivor. Undefined if there is nothing to restore. */
 export async function usableSnapshot(run: RestoreRun) {
   await reportDiagnosis(run)
-  const snapshot = run.options.own.has('from-survivor')
-    ? await snapshotOfSurvivor(run)
-    : await chooseSnapshot(run)
+  const fromSurvivor = run.options.own.has('from-survivor')
+  if (!fromSurvivor) await stopIf(cannotFormCluster(run))
+  const snapshot = fromSurvivor ? await snapshotOfSurvivor(run) : await chooseSnapshot(run)
   if (snapshot)
     await run.check('Check that the installed etcd can start the snapshot', versionMismatch(run, snapshot))
   return snapshot
@@ -55,6 +57,7 @@ export async function confirmSwitch(run: RestoreRun, marker: RestoreMarker, snap
   if (!snapshot.member) await confirmRestore(run, await restoreQuestion(run, snapshot), snapshot)
   const notReady = () => [
     cannotRestore(run),
+    cannotFormCluster(run),
     versionMismatch(run, snapshot),
     outdatedPreparation(run, marker.newCluster),
     clientsNotReady(run),

@@ -30,12 +30,17 @@ export async function setUpNewMachines(run: RestoreRun): Promise<void> {
   if (usesTls) await include(pki, undefined, machines)
 }
 
-/** A new machine must not start without its firewall, and the other members must allow a new address. */
-export async function admitNewMachines(run: RestoreRun): Promise<void> {
+/** Whether a member of the restore has no data, no settings or a new address. */
+export async function hasNewMachine(run: RestoreRun): Promise<boolean> {
   const members = await inspectMembers(includedMembers(run))
   const isNew = (member: Member) => !member.hasData || !member.settings || newAddress(member)
-  if ((await hostsWhere(reachable(members), isNew)).length)
-    await run.include(partOf(preflight, setNamesAndFirewall), undefined, members)
+  return (await hostsWhere(reachable(members), isNew)).length > 0
+}
+
+/** A new machine must not start without its firewall, and the other members must allow a new address. */
+export async function admitNewMachines(run: RestoreRun): Promise<void> {
+  if (await hasNewMachine(run))
+    await run.include(partOf(preflight, setNamesAndFirewall), undefined, includedMembers(run))
 }
 
 /** These runbooks are not in `includes`, because a restore without --set-up must work without the CA keys. */

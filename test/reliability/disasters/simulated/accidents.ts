@@ -99,6 +99,12 @@ export const addAbsentVoter = ({ nodes, clusterOf }: Hosts): void => {
   clusterOf(nodes[0]!)!.entries.push({ id: 999, node, address, hasStarted: false })
 }
 
+const reconnect = (nodes: Node[], node: Node): string => {
+  node.blocks.clear()
+  for (const peer of nodes) peer.blocks.delete(node)
+  return `reconnect ${node.name}`
+}
+
 /** Repairs only what the finding names. One edit of the inventory replaces all lost machines, but only on advice. */
 export const repair = (
   { nodes, spec }: Hosts,
@@ -106,6 +112,9 @@ export const repair = (
 ): string | undefined => {
   const advice = adviceText(next)
   const cutOff = /^check the network .* between (\S+) and the leader/.exec(advice)?.[1]
+  const pair = /^(\S+) and (\S+) cannot connect to each other$/.exec(message)?.slice(1)
+  const [left, right] = nodes.filter(({ name }) => pair?.includes(name))
+  if (left && right) return reconnect(nodes, left.blocks.has(right) ? left : right)
   const node = nodes.find(({ name }) => name === (cutOff ?? host))
   if (advice.includes('ip address add')) {
     const named = nodes.filter(
@@ -146,11 +155,8 @@ export const repair = (
   if (
     (cutOff || kind === 'peer-disconnected') &&
     (node.blocks.size || nodes.some(peer => peer.blocks.has(node)))
-  ) {
-    node.blocks.clear()
-    for (const peer of nodes) peer.blocks.delete(node)
-    return `reconnect ${node.name}`
-  }
+  )
+    return reconnect(nodes, node)
   if (kind === 'clock') {
     node.skew = 0
     return `set the clock of ${host}`
