@@ -105,8 +105,10 @@ export const partitions: Nemesis[] = [
     id: 'N13',
     title: `30 % of the packets between members are lost during ${CHANGE}`,
     inject: async testbed => {
+      const randomly = ['-m', 'statistic', '--mode', 'random', '--probability', '0.3']
       for (const host of testbed.members)
-        await drop(testbed, host, 'INPUT', '-m', 'statistic', '--mode', 'random', '--probability', '0.3')
+        for (const other of testbed.members.filter(other => other !== host))
+          await drop(testbed, host, 'INPUT', ...from(testbed, other), ...randomly)
     },
     heal: async testbed => {
       await open(testbed)
