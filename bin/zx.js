@@ -25,8 +25,11 @@ for (const [name, version] of Object.entries(dependencies)) {
 
 const { fixPreferLocal, hasOnlyZxOptions, misplacedOptions } = await import('./options.js')
 const { isFile, scriptOf } = await import('./scripts.js')
+const { keepBytecode, registerBundle } = await import('./typescript.js')
 
 const words = process.argv.slice(2)
+const first = words[0] && scriptOf(words[0])
+if (first?.endsWith('.ts') && isFile(first)) keepBytecode(first)
 // zx reads the arguments during its import.
 process.argv.splice(2, Infinity, ...fixPreferLocal(words))
 const { argv, main } = await import('zx/cli')
@@ -78,7 +81,6 @@ try {
       '--install cannot install etcd-runbooks, which the script imports (exit 2).\nRemove --install, and add the other packages with npm install.',
     )
   if (/^[^:]+\.m?ts$/.test(script) && !argv.eval) {
-    const { registerBundle } = await import('./typescript.js')
     await registerBundle(script, Object.keys(dependencies))
     process.setSourceMapsEnabled(true)
   }

@@ -23,7 +23,7 @@ const withAge = (holder: string): string =>
 /**
  * Locks every machine until its session ends (flock(1) in ssh/session.sh). Other operators see `record`.
  * A run that waits for a machine keeps only the locks that sort before it. So one of two runs wins, even if they reach
- * different machines.
+ * different machines. Returns whether every lock was free at the first attempt.
  * @throws Problem exit 4 if another run still holds a lock after the timeout
  */
 export const takeLocks = async (
@@ -31,13 +31,13 @@ export const takeLocks = async (
   record: string,
   timeouts: Timeouts,
   onWait: (message: string) => void,
-): Promise<void> => {
+): Promise<boolean> => {
   const startedAt = Date.now()
   const reported = new Set<string>()
   const sorted = [...machines.keys()].sort().map(machine => machines.get(machine)!)
   let locked = 0
-  // The first lock and a busy lock are tried alone. The locks after them share a round trip.
-  let isContested = true
+  // A busy lock is tried alone. All other locks share a round trip.
+  let isContested = false
   while (locked < sorted.length) {
     const tried = sorted.slice(locked, isContested ? locked + 1 : undefined)
     const holders = await Promise.all(tried.map(({ lock }) => lock(record)))
@@ -66,6 +66,7 @@ export const takeLocks = async (
     reported.add(key)
     await sleep(500)
   }
+  return !reported.size
 }
 
 /** The locks of one run. `activity` is, for example, `04-cluster on demo`. */
@@ -74,16 +75,21 @@ export const clusterLock = (activity: string, timeouts: Timeouts, onWait: (messa
   const held = new Set<Connection>()
   let conflict: Problem | undefined
   return {
-    /** Locks these machines. If another run holds a lock, this run can still read, and passes if nothing needs a change. */
-    take: async (machines: Map<string, Connection>): Promise<void> => {
+    /**
+     * Locks these machines, and returns whether they were all free. If another run holds a lock, this run can still read,
+     * and passes if nothing needs a change.
+     */
+    take: async (machines: Map<string, Connection>): Promise<boolean> => {
       const missing = new Map([...machines].filter(([, one]) => !one.unreachable && !held.has(one)))
-      if (conflict) return
+      if (conflict) return false
       try {
-        await takeLocks(missing, holder, timeouts, onWait)
+        const wereFree = await takeLocks(missing, holder, timeouts, onWait)
         for (const connection of missing.values()) held.add(connection)
+        return wereFree
       } catch (error) {
         if (!(error instanceof Problem) || error.exit !== EXIT.locked) throw error
         conflict = error
+        return false
       }
     },
     /** Call this when a session has ended, so that `take` locks its machine again. */

@@ -119,7 +119,8 @@ test('runs write only their compiled runbooks below node_modules, and use them a
   }
   assert.equal(compiled(), compiled())
   const added = filesBelow('node_modules').filter(path => !installed.has(path) && path !== '.cache')
-  for (const path of added)
+  assert.ok(added.some(path => /\/bytecode\/.+\/./.test(path)))
+  for (const path of added.filter(path => !path.startsWith('.cache/etcd-runbooks/bytecode')))
     assert.ok(existsSync(join(infra, 'node_modules', path.replace(/^\.cache\/|\.json$/g, ''))), path)
   assert.deepEqual(
     added.filter(path => !path.startsWith('.cache/')),

@@ -10,6 +10,7 @@ const record = `root@ops-1 is running 08-backup on demo since ${since(41)}, at â
 /** Sessions whose lock is busy for this many attempts. */
 const fleet = (busy: Record<string, number>, holder = record) => {
   const taken: string[] = []
+  const release = (machine: string) => void taken.splice(taken.indexOf(machine), 1)
   const sessions = Object.entries(busy).map(([machine, tries]) => {
     let left = tries
     const lock = async () => {
@@ -17,19 +18,19 @@ const fleet = (busy: Record<string, number>, holder = record) => {
       taken.push(machine)
       return undefined
     }
-    return [machine, { name: machine, lock, unlock: () => {} }] as const
+    return [machine, { name: machine, lock, unlock: () => release(machine) }] as const
   })
   return { fleet: new Map(sessions), taken }
 }
 
-test('the first machine in sorted order is locked before any other', async () => {
+test('free machines are locked in one round trip', async () => {
   const { fleet: some, taken } = fleet({ c: 0, a: 0, b: 0 })
-  await takeLocks(some, record, NO_WAIT, () => {})
-  assert.equal(taken[0], 'a')
-  assert.deepEqual(taken.sort(), ['a', 'b', 'c'])
+  const wereFree = takeLocks(some, record, NO_WAIT, () => {})
+  assert.deepEqual(taken, ['a', 'b', 'c'])
+  assert.equal(await wereFree, true)
 })
 
-test('a lock that is held is exit 4 with its holder, and no other machine is locked', async () => {
+test('a lock that is held is exit 4 with its holder, and no other machine stays locked', async () => {
   const { fleet: some, taken } = fleet({ a: 1, b: 0 })
   await assert.rejects(
     takeLocks(some, record, NO_WAIT, () => {}),
@@ -93,8 +94,22 @@ test('one of two runs wins, although only one reaches the first machine', async 
   })
   const run = (names: string) =>
     takeLocks(new Map([...names].map(name => [name, machine(name)])), names, NO_WAIT, () => {})
-  await Promise.all([assert.rejects(run('abc'), { exit: 4 }), run('bc')])
+  await Promise.all([run('bc'), assert.rejects(run('abc'), { exit: 4 })])
   assert.deepEqual(Object.fromEntries(holders), { b: 'bc', c: 'bc' })
+})
+
+test('one of two runs wins, although each got a part of the locks', async () => {
+  const holders = new Map(Object.entries({ a: 'first', b: 'second' }))
+  const run = (me: string) => {
+    const machine = (name: string) => ({
+      name,
+      lock: async () => (holders.getOrInsert(name, me) === me ? undefined : holders.get(name)),
+      unlock: () => void holders.delete(name),
+    })
+    return takeLocks(new Map(['a', 'b'].map(name => [name, machine(name)])), me, NO_WAIT, () => {})
+  }
+  const [wereFree] = await Promise.all([run('first'), assert.rejects(run('second'), { exit: 4 })])
+  assert.deepEqual([wereFree, ...holders.values()], [false, 'first', 'first'])
 })
 
 test('the record of a holder cannot add lines to the error', async () => {
