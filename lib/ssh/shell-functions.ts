@@ -30,18 +30,21 @@ export const definedIn = memoize((text: string): string[] => text.match(/^\w+(?=
 /** The line numbers stay. */
 const withoutComments = (text: string): string => text.replace(/^ *#.*|(?<=^\w+\(\) [{(]) #.*/gm, '')
 
-const wordsIn = memoize((text: string) => new Set(withoutComments(text).match(/\w+/g)))
+const wordsIn = (text: string) => new Set(withoutComments(text).match(/\w+/g))
+
+/** For each library, the files that each file calls. */
+const callsIn = new WeakMap<ShellLibrary['files'], Map<string, string[]>>()
+
+const filesDefining = (files: ShellLibrary['files'], words: Set<string>): string[] =>
+  [...files].flatMap(([path, text]) => (definedIn(text).some(name => words.has(name)) ? path : []))
 
 /** The paths of the files that a script needs, also through other files. Any word of a script may be a call. */
 export const filesFor = (files: ShellLibrary['files'], script: string): string[] => {
-  const needed = new Set<string>()
-  const callers = [new Set(script.match(/\w+/g))]
-  for (const words of callers)
-    for (const [path, text] of files)
-      if (!needed.has(path) && definedIn(text).some(name => words.has(name))) {
-        needed.add(path)
-        callers.push(wordsIn(text))
-      }
+  const calls = callsIn.getOrInsertComputed(files, () => new Map())
+  const calledBy = (path: string) => filesDefining(files, wordsIn(files.get(path)!))
+  const needed = new Set(filesDefining(files, new Set(script.match(/\w+/g))))
+  for (const path of needed)
+    for (const called of calls.getOrInsertComputed(path, calledBy)) needed.add(called)
   return [...needed]
 }
 

@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { osPackage } from '../../../lib/resources/packages.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
@@ -13,6 +14,7 @@ import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { backupsHang } from '../../etcd/cluster/disk-space.ts'
 import { hasBackupDirectory } from '../../etcd/cluster/mounts.ts'
 import { differenceFromFiles, readProcess } from '../../etcd/cluster/process.ts'
+import { inventoryQuota } from '../../etcd/cluster/quota.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
 import { needrestartOverride } from '../../etcd/config/needrestart.ts'
@@ -60,9 +62,17 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
         conflictingSettings(state.members),
         ...state.members.map(differenceFromFiles),
         leader(state) && refusesWrites(state),
+        loadTemplates(cluster),
       ]),
     ),
   ])
+}
+
+/** The first use of a template takes 50 ms. After two turns of the event loop the reads are sent, and the run only waits. */
+const loadTemplates = async (cluster: Cluster) => {
+  await setImmediate()
+  await setImmediate()
+  inventoryQuota(cluster)
 }
 
 const readCopyService = async (host: Host) => {
