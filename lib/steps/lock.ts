@@ -31,6 +31,7 @@ export const takeLocks = async (
   record: string,
   timeouts: Timeouts,
   onWait: (message: string) => void,
+  hasOtherLocks = false,
 ): Promise<boolean> => {
   const startedAt = Date.now()
   const reported = new Set<string>()
@@ -53,7 +54,8 @@ export const takeLocks = async (
     const reason = killed
       ? `${name} is still running a command of a killed run: ${withAge(killed).replace(' is ', ' was ')}`
       : withAge(holder)
-    const limit = Math.max(timeouts.run, killed ? timeouts.orphan : 0, locked ? RACE_TIMEOUT : 0)
+    const race = locked || hasOtherLocks ? RACE_TIMEOUT : 0
+    const limit = Math.max(timeouts.run, killed ? timeouts.orphan : 0, race)
     if (Date.now() >= startedAt + limit * 1000) {
       for (const { unlock } of sorted.slice(0, locked)) unlock()
       const advice = timeouts.run
@@ -83,7 +85,7 @@ export const clusterLock = (activity: string, timeouts: Timeouts, onWait: (messa
       const missing = new Map([...machines].filter(([, one]) => !one.unreachable && !held.has(one)))
       if (conflict) return false
       try {
-        const wereFree = await takeLocks(missing, holder, timeouts, onWait)
+        const wereFree = await takeLocks(missing, holder, timeouts, onWait, held.size > 0)
         for (const connection of missing.values()) held.add(connection)
         return wereFree
       } catch (error) {
