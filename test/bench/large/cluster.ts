@@ -1,7 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { bytes } from '../../../lib/util/text.ts'
+import { ADMIN_USER } from '../../../runbooks/etcd/pki/profiles.ts'
 import { program } from '../../reliability/lab.ts'
 import { identityFor } from '../../reliability/load/endpoints.ts'
+import type { Identity } from '../../reliability/load/gateway.ts'
 import { chain, runbook } from '../commands.ts'
 import { type BenchCluster, benchCluster, inventoryWith, withHosts } from '../lab.ts'
 import { type Command, timed } from '../measure.ts'
@@ -14,7 +16,7 @@ import { startWriters, type Writers } from './writers.ts'
 type FetchingCluster = BenchCluster & { fetchTo: string }
 
 /** A running cluster whose database can be filled, with clients that write through its load balancer. */
-export type BusyCluster = FetchingCluster & { database: Database; writers: Writers }
+export type BusyCluster = FetchingCluster & { identity: Identity; database: Database; writers: Writers }
 
 /** Provides such a cluster during `use`. */
 export const withBusyCluster = <T>(name: string, use: (setting: BusyCluster) => Promise<T>): Promise<T> =>
@@ -22,10 +24,10 @@ export const withBusyCluster = <T>(name: string, use: (setting: BusyCluster) => 
     const fetchTo = await mkdtemp(`/dev/shm/${name}-`)
     const setting = { ...(await benchCluster(lab)), fetchTo }
     await timed(chain(await changedInventory(setting)))
-    const identity = (await identityFor(setting.cluster))!
+    const identity = (await identityFor(setting.cluster, ADMIN_USER))!
     const writers = startWriters(setting.cluster, identity)
     try {
-      return await use({ ...setting, database: databaseOf(setting.cluster, identity), writers })
+      return await use({ ...setting, identity, database: databaseOf(setting.cluster, identity), writers })
     } finally {
       await writers.stop()
       await rm(fetchTo, { recursive: true, force: true })
@@ -62,7 +64,9 @@ export const measureWork = async (
   changed = 0,
 ) => {
   await program('sync', ['-f', setting.scratch])
-  const sample = await setting.writers.during(() => withExtraDisk(setting, () => timed(command)))
+  const { errors, ...sample } = await setting.writers.during(() =>
+    withExtraDisk(setting, () => timed(command)),
+  )
   const { ms, gapMs, failedWrites, peakMb, extraDisk, said } = sample
   const isChanged = ({ name }: { name: string }) => new RegExp(`"mutation".*"host":"${name}"`).test(said)
   if (setting.cluster.members.filter(isChanged).length < changed)
@@ -72,5 +76,6 @@ export const measureWork = async (
     ms,
     `gap ${gapMs} ms, ${failedWrites} failed, controller ${peakMb} MB, disk +${bytes(extraDisk)}`,
   )
+  if (errors.length) bench.say(`errors of the failed writes: ${errors.join('; ')}`)
   return { ...sample, name }
 }

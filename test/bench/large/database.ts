@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
-import { type ClientHttp2Session, connect } from 'node:http2'
 import { retry } from 'zx'
 import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { url } from '../../../runbooks/etcd/inventory/formats.ts'
-import { gateway, type Identity } from '../../reliability/load/gateway.ts'
+import type { Identity } from '../../reliability/load/gateway.ts'
+import { grpc } from '../../reliability/load/grpc.ts'
 import { base64 } from '../../reliability/load/kv.ts'
 
 /** With the default of etcd 3.5, the raft log would keep all the data in memory, and each start would replay it. */
@@ -18,38 +18,6 @@ const KEYS_PER_DELETE = 10_000
 export const keyOf = (index: number): string => `/fill/${String(index).padStart(8, '0')}`
 const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make)
 
-const varint = (n: number): number[] => (n < 128 ? [n] : [(n & 127) | 128, ...varint(n >> 7)])
-
-/** A length-delimited field (protobuf.dev, "Encoding"). */
-const field = (number: number, ...parts: Buffer[]): Buffer => {
-  const content = Buffer.concat(parts)
-  return Buffer.concat([Buffer.from([(number << 3) | 2, ...varint(content.length)]), content])
-}
-
-/** Writes random values in one transaction. It uses gRPC, because the JSON gateway would slow down the fill. */
-const putAll = (session: ClientHttp2Session, keys: string[], valueBytes: number) =>
-  new Promise<void>((resolve, reject) => {
-    // TxnRequest.success, RequestOp.request_put, PutRequest.key and value (etcd's rpc.proto).
-    const message = Buffer.concat(
-      keys.map(key => field(2, field(2, field(1, Buffer.from(key)), field(2, randomBytes(valueBytes))))),
-    )
-    const prefix = Buffer.alloc(5)
-    prefix.writeUInt32BE(message.length, 1)
-    const headers: Record<string, unknown> = {}
-    session
-      .request({ ':method': 'POST', ':path': '/etcdserverpb.KV/Txn', 'content-type': 'application/grpc' })
-      .on('response', received => Object.assign(headers, received))
-      .on('trailers', received => Object.assign(headers, received))
-      .on('error', reject)
-      .on('close', () =>
-        headers['grpc-status'] === '0'
-          ? resolve()
-          : reject(new Error(`a transaction failed: ${headers['grpc-message']}`)),
-      )
-      .resume()
-      .end(Buffer.concat([prefix, message]))
-  })
-
 type Status = {
   header: { member_id: string; revision: string }
   leader: string
@@ -60,7 +28,7 @@ type Status = {
 
 /** Fills and fragments the database of a cluster. All sizes are in bytes. */
 export const databaseOf = (cluster: ClusterSpec, identity: Identity) => {
-  const send = gateway(identity)
+  const send = grpc(identity)
   // The first attempt may use a connection from before a restart.
   const call = (endpoint: string, path: string, body = {}) =>
     retry(2, () => send(endpoint, path, body, { timeout: 300_000 }))
@@ -93,20 +61,16 @@ export const databaseOf = (cluster: ClusterSpec, identity: Identity) => {
   let keys = 0
 
   const fill = async (valueBytes: number, isFull: () => Promise<boolean>) => {
-    const { ca, certificate: cert, key } = identity
-    // A session's error also fails its requests.
-    const session = connect((await leader()).endpoint, { ca, cert, key }).on('error', () => {})
-    const put = (keys: string[], valueBytes: number) =>
-      retry(5, 1000, () => putAll(session, keys, valueBytes))
-    const newKeys = () => times(KEYS_PER_TRANSACTION, () => keyOf(keys++))
-    try {
-      while (!(await isFull())) await Promise.all(times(10, () => put(newKeys(), valueBytes)))
-      // Force a raft snapshot, so that no start replays the large transactions.
-      for (let written = 0; written <= SNAPSHOT_COUNT; written += 100)
-        await Promise.all(times(100, () => put(['/small'], 1)))
-    } finally {
-      session.destroy()
+    const { endpoint } = await leader()
+    const put = (keys: string[], valueBytes: number) => {
+      const success = keys.map(key => ({ request_put: { key: base64(key), value: randomBytes(valueBytes) } }))
+      return retry(5, 1000, () => call(endpoint, '/v3/kv/txn', { success }))
     }
+    const newKeys = () => times(KEYS_PER_TRANSACTION, () => keyOf(keys++))
+    while (!(await isFull())) await Promise.all(times(10, () => put(newKeys(), valueBytes)))
+    // Force a raft snapshot, so that no start replays the large transactions.
+    for (let written = 0; written <= SNAPSHOT_COUNT; written += 10)
+      await Promise.all(times(10, () => put(['/small'], 1)))
   }
 
   /** Deletes the first `count` keys, and returns the revision before. */

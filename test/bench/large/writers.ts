@@ -3,7 +3,8 @@ import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/clu
 import { url } from '../../../runbooks/etcd/inventory/formats.ts'
 import type { Operation } from '../../reliability/checker/history.ts'
 import { writer } from '../../reliability/load/clients.ts'
-import { gateway, type Identity } from '../../reliability/load/gateway.ts'
+import type { Identity } from '../../reliability/load/gateway.ts'
+import { grpc } from '../../reliability/load/grpc.ts'
 import { longestGap, type Window } from '../measure.ts'
 
 const WRITES_PER_SECOND = 20
@@ -17,7 +18,10 @@ export const disruption = (histories: Operation[][], window: Window) => ({
     .filter(({ call, outcome }) => outcome !== 'ok' && call >= window.from && call < window.to).length,
 })
 
-/** Starts one writer on `member`. Without it, as many writers as there are members connect to the load balancer. */
+/**
+ * Starts one writer on `member`. Without it, as many writers as there are members connect to the load balancer.
+ * They use gRPC with a certificate. The HTTP gateway needs a token, and a member forgets its tokens when it restarts.
+ */
 export const startWriters = (
   { members, loadBalancers, haproxy, etcd }: ClusterSpec,
   identity: Identity,
@@ -36,11 +40,16 @@ export const startWriters = (
     stopped: () => isStopped,
     next: () => ++number,
   }
+  let errors = new Set<string>()
   const running = histories.map(operations => {
-    const call = gateway(identity)
+    const call = grpc(identity)
     return writer(
       { ...shared, operations },
-      (request, options) => call(endpoint, ...request, options),
+      (request, options) =>
+        call(endpoint, ...request, options).catch(error => {
+          errors.add(error.message)
+          throw error
+        }),
       WRITES_PER_SECOND,
     )
   })
@@ -56,11 +65,13 @@ export const startWriters = (
   }
 
   return {
-    /** Runs `work`, and adds its `disruption`. A gap that outlasts the work counts in full. */
+    /** Runs `work`, and adds its `disruption` and the writers' errors. A gap that outlasts the work counts in full. */
     during: async <T>(work: () => Promise<T>) => {
       const from = await untilAllWrite()
+      errors = new Set()
       const result = await work()
-      return { ...result, ...disruption(histories, { from, to: await untilAllWrite() }) }
+      const to = await untilAllWrite()
+      return { ...result, ...disruption(histories, { from, to }), errors: [...errors] }
     },
     stop: async () => {
       isStopped = true

@@ -1,6 +1,5 @@
 import { fs } from 'zx'
 import { program } from '../../reliability/lab.ts'
-import { identityFor } from '../../reliability/load/endpoints.ts'
 import { floorScheduledBackup } from '../commands.ts'
 import { newRound, withBusyCluster } from '../large/cluster.ts'
 import { largeRuns, SCHEDULED, type ScheduledSample, scheduledRatios } from '../large/figures.ts'
@@ -14,9 +13,8 @@ const ROLES = ['leader', 'follower', 'follower'] as const
 /** What a client of one member notices of that member's backup, at the largest size. */
 export const scheduled: Part = bench =>
   withBusyCluster('bench-scheduled', async setting => {
-    const { lab, cluster, database, sshConfig, scratch } = setting
+    const { lab, cluster, identity, database, sshConfig, scratch } = setting
     await setting.writers.stop()
-    const identity = (await identityFor(cluster))!
     const gb = bench.sizes.at(-1)!
     await database.growTo(gb * 1e9)
     const runbook = await newRound(setting)

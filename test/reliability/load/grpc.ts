@@ -21,8 +21,11 @@ const METHODS: Record<string, Method> = {
   '/v3/kv/range': method('KV', 'Range'),
   '/v3/kv/put': method('KV', 'Put'),
   '/v3/kv/txn': method('KV', 'Txn'),
+  '/v3/kv/deleterange': method('KV', 'DeleteRange'),
+  '/v3/kv/compaction': method('KV', 'Compact'),
   '/v3/watch': method('Watch', 'Watch'),
   '/v3/cluster/member/list': method('Cluster', 'MemberList'),
+  '/v3/maintenance/status': method('Maintenance', 'Status'),
   '/v3/maintenance/hashkv': method('Maintenance', 'HashKV'),
   '/v3/maintenance/transfer-leadership': method('Maintenance', 'MoveLeader'),
 }
