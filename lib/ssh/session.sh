@@ -89,9 +89,13 @@ take() { # NAME LENGTH
   read_body "$2" head -c "$2" >"$SESSION/$1"
 }
 
-# With nocache, the disk writes while more data arrives. One large flush at the end would also stall etcd's fsyncs.
+# The disk syncs the earlier chunks while this chunk arrives. One large sync at the end would stall etcd's fsyncs.
+# oflag=nocache would also write early, but the kernel evicts such pages first, and the file is about to be read.
 append() { # PATH LENGTH
-  read_body "$2" dd of="$1" bs=1M count="$2" iflag=count_bytes,fullblock oflag=append,nocache conv=notrunc status=none && return
+  dd if=/dev/null of="$1" conv=notrunc,fdatasync status=none &
+  read_body "$2" dd of="$1" bs=128K count="$2" iflag=count_bytes,fullblock oflag=append conv=notrunc status=none
+  received=$?
+  wait $! && [ "$received" = 0 ] && return
   rm -f "$1" # it may have filled etcd's disk
   return 1
 }

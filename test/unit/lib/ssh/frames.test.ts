@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
-import { existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { installed } from '../../simulation/needs.ts'
@@ -120,6 +120,16 @@ for (const [where, input] of [
     })
     await Promise.all(exits)
   })
+
+// The kernel reports a failed write to the disk only once, so the sync after the last chunk would succeed.
+test('a failed sync ends an upload, and removes the file', async t => {
+  const folder = temporaryFolder()
+  symlinkSync('/dev/null', `${folder}/copy`) // accepts writes, but no sync
+  const shell = farShell(t, temporaryFolder())
+  await shell.send(`append ${folder}/copy 4\nfull.\nexit 0\n`)
+  assert.equal(await shell.exited, 1)
+  assert.deepEqual(readdirSync(folder), [])
+})
 
 test('the bash of a probe does not read root’s .bashrc', async t => {
   const home = temporaryFolder()
