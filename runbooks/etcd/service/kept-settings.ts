@@ -2,8 +2,9 @@ import { MANAGED } from '../../../lib/resources/files.ts'
 import { validUrls } from '../../../lib/steps/answers.ts'
 import { type Loss, protection } from '../../../lib/steps/losses.ts'
 import { compacts, keepsLessHistory, lostHistory } from '../cluster/compaction.ts'
+import { isOutsider } from '../cluster/identity.ts'
 import { hostIn } from '../cluster/member-list.ts'
-import { type Member, tlsPhaseFor } from '../cluster/state.ts'
+import { type Member, serving, tlsPhaseFor } from '../cluster/state.ts'
 import {
   type Flags,
   hasAllowedPeerNames,
@@ -14,6 +15,7 @@ import {
 import { flagsOf } from '../config/formats.ts'
 import { STYLES } from '../config/styles.ts'
 import { decisionOn, METRICS } from '../inventory/protections.ts'
+import { isRotating } from '../pki/ca-lifecycle.ts'
 
 // The settings of a member that protect it, and that the inventory lacks. They stay in its file until 04-cluster
 // gets the cluster's name. So an old inventory does not block a start, a restore or a higher quota.
@@ -22,6 +24,9 @@ type Protective = { item: string; config: Settings }
 
 const managedSettings = ({ settings, settingsTexts, style }: Member): Flags | undefined =>
   style && settingsTexts[STYLES[style].path]?.includes(MANAGED) ? settings : undefined
+
+const wantedFlags = (member: Member): Flags =>
+  flagsOf(wantedSettings({ cluster: member.cluster, member, phase: tlsPhaseFor(member) }))
 
 /** At another address or port, no firewall rule would guard the metrics. */
 function metrics({ cluster, address }: Member, now: Flags): Protective[] {
@@ -40,19 +45,39 @@ function compaction(now: Flags, wanted: Flags): Protective[] {
   return [{ item: `${lost} (auto-compaction-retention)`, config }]
 }
 
-function peerNames({ cluster }: Member, now: Flags, wanted: Flags): Protective[] {
-  if (cluster.pki.guardPeers || !hasAllowedPeerNames(now) || hasAllowedPeerNames(wanted)) return []
-  const key = now['peer-cert-allowed-cn'] ? 'allowed-cn' : 'allowed-hostname'
-  const section = {
-    ...Object(cluster.etcd.config['peer-transport-security']),
-    [key]: now[`peer-cert-${key}`]!.split(','),
+/** Requires the names that all `models` require. Empty if there is no such name. */
+function peerNamesOf({ cluster }: Member, models: Flags[]): Settings {
+  for (const key of ['allowed-cn', 'allowed-hostname']) {
+    const [first = [], ...others] = models.map(flags => flags[`peer-cert-${key}`]?.split(',') ?? [])
+    const names = first.filter(name => name && others.every(list => list.includes(name)))
+    if (!names.length) continue
+    const section = Object(cluster.etcd.config['peer-transport-security'])
+    return { 'peer-transport-security': { ...section, [key]: names } }
   }
-  return [
-    {
-      item: 'the check of the names of peers (pki.guardPeers)',
-      config: { 'peer-transport-security': section },
-    },
-  ]
+  return {}
+}
+
+function peerNames(member: Member, now: Flags, wanted: Flags): Protective[] {
+  if (member.cluster.pki.guardPeers || !hasAllowedPeerNames(now) || hasAllowedPeerNames(wanted)) return []
+  return [{ item: 'the check of the names of peers (pki.guardPeers)', config: peerNamesOf(member, [now]) }]
+}
+
+/**
+ * While a CA of clients leaves the peer port, the inventory has no name for the peers, but the members still need one.
+ * A member that joins gets the names of the serving members. During a rotation, each other member keeps its names.
+ */
+function peerNamesInUse(member: Member): Settings {
+  const { cluster } = member
+  const settingsOf = (members: Member[]) => members.map(managedSettings).filter(flags => flags !== undefined)
+  const guarded = settingsOf(cluster.members).filter(hasAllowedPeerNames)
+  if (!guarded.length || hasAllowedPeerNames(wantedFlags(member))) return {}
+  const getsNewData = !member.hasData || member.operationMarker !== undefined
+  const peers = settingsOf(serving(cluster).filter(other => other !== member && !isOutsider(other)))
+  if (getsNewData && peers.length) return peerNamesOf(member, peers)
+  if (!cluster.pki.guardPeers || !isRotating(cluster, 'peer')) return {}
+  const own = managedSettings(member)
+  // A restore has no serving member, and a member may have lost its settings.
+  return peerNamesOf(member, own ? [own] : guarded)
 }
 
 /** An invalid value may be the reason why a member is stopped. etcd refuses cipher suites together with TLS 1.3. */
@@ -72,7 +97,7 @@ function tlsLimits(now: Flags, wanted: Flags): Protective[] {
 function protectiveSettings(member: Member): Protective[] {
   const now = managedSettings(member)
   if (!now) return []
-  const wanted = flagsOf(wantedSettings({ cluster: member.cluster, member, phase: tlsPhaseFor(member) }))
+  const wanted = wantedFlags(member)
   return [
     ...metrics(member, now),
     ...compaction(now, wanted),
@@ -92,6 +117,7 @@ export const keptSettings = (member: Member): Settings =>
     ...protectiveSettings(member)
       .filter(({ item }) => decisionOn(member.cluster, item) !== 'ended')
       .map(({ config }) => config),
+    peerNamesInUse(member),
   )
 
 /** The history that new settings may discard. A shorter retention in a managed file is a protection instead. */

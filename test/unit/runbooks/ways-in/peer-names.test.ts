@@ -1,0 +1,88 @@
+import assert from 'node:assert/strict'
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { CA_KINDS } from '../../../../runbooks/etcd/pki/ca.ts'
+import { addNextCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
+import { settingsOf } from '../../../reliability/features/features.ts'
+import { createWorld, type Settings } from '../../../reliability/features/world.ts'
+import { authority } from '../../etcd/pki/fixtures.ts'
+import { daysAgo } from './fixture.ts'
+
+// One CA has signed for clients and peers. While it is replaced, a member that joins must not accept a client as a peer.
+
+const GUARDED = Array(3).fill('demo etcd peer')
+const OPEN = Array(3).fill(undefined)
+const newCa = () => authority('ecdsa-p256', daysAgo(1))
+
+const sharingCa = async (settings: Settings = {}) => {
+  const site = { members: { etcd1: 11, etcd2: 12, etcd3: 13 }, balancers: {}, settings }
+  const world = createWorld(settingsOf(site))
+  const old = await newCa()
+  const pki = join(world.folder, 'pki', 'demo')
+  mkdirSync(pki, { recursive: true, mode: 0o700 })
+  for (const kind of CA_KINDS) {
+    cpSync(old.files.certificate, join(pki, `${kind}-ca.crt`))
+    cpSync(old.files.key, join(pki, `${kind}-ca.key`))
+  }
+  const run = (name: string, ...words: string[]) => world.run(settingsOf(site), name, ...words)
+  await run('all')
+  return {
+    ...{ site, world, old, run },
+    /** The first step of 12-rotate-certificates. */
+    startRotation: () => addNextCa(world.inventory(settingsOf(site)), 'peer'),
+    required: () => world.flags().map(flags => flags['peer-cert-allowed-cn']),
+  }
+}
+
+for (const style of ['file', 'flags'])
+  test(`during a rotation, a replaced member requires the name of the peers (${style})`, async () => {
+    const { run, startRotation, required } = await sharingCa({ 'etcd.style': style })
+    await startRotation()
+    await run('11-members', '--replace', 'etcd3')
+    assert.deepEqual(required(), GUARDED)
+  })
+
+test('during a rotation, the successor of a dead member requires that name, until the old CA is gone', async () => {
+  const { site, world, run, startRotation, required } = await sharingCa()
+  await startRotation()
+  await run('05-pki')
+  world.switchOff('10.0.0.13')
+  site.members.etcd3 = 14
+  await run('11-members')
+  assert.deepEqual(required(), GUARDED)
+
+  await run('12-rotate-certificates', '--ca', '--finish', '--clients-updated')
+  await run('all')
+  assert.deepEqual(required(), OPEN)
+})
+
+test('during a rotation, a restore gives that name to a member that has lost its settings', async () => {
+  const { world, run, startRotation, required } = await sharingCa()
+  await world.backUp()
+  await startRotation()
+  for (const last of [11, 12, 13]) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
+  world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
+  await run('09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo')
+  assert.deepEqual(required(), GUARDED)
+})
+
+test('a replaced member requires that name while it trusts a CA that has left the inventory', async () => {
+  const { site, world, old, run, required } = await sharingCa()
+  const [next, both] = [await newCa(), join(world.folder, 'both.crt')]
+  writeFileSync(both, old.certificate + next.certificate)
+  site.settings['pki.peerCa'] = { certificate: both, key: next.files.key }
+  await run('all')
+  site.settings['pki.peerCa'] = { certificate: next.files.certificate, key: next.files.key }
+  await run('11-members', '--replace', 'etcd3')
+  assert.deepEqual(required(), GUARDED)
+})
+
+test('a replaced member requires no name that the other members do not require', async () => {
+  const { site, run, startRotation, required } = await sharingCa({ 'pki.guardPeers': false })
+  await startRotation()
+  site.settings['pki.guardPeers'] = true
+  await run('11-members', '--replace', 'etcd3')
+  assert.deepEqual(required(), OPEN)
+})
