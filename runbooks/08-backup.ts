@@ -6,7 +6,7 @@
 // The backup program does both with the admin certificate, and then removes old snapshots.
 //
 // To schedule it, on each member:
-//   1. Create the backup directory, and install the program, the service and the timer.
+//   1. Create the backup directory, and install the programs, the service and the timer.
 //      Run `systemctl daemon-reload` and `systemctl enable --now etcd-backup.timer`.
 //   2. Take the first backup: `systemctl start etcd-backup`.
 //   3. Copy the backups to another place: see docs/restic.md.
@@ -14,6 +14,7 @@
 // The result, all owned by root, for the cluster demo:
 //   /var/backups/etcd/demo/                    0700: the snapshots, each with a manifest in JSON
 //   /opt/etcd/libexec/etcd-backup              0700: from templates/etcd-backup.sh
+//   /opt/etcd/libexec/etcd-backup-metrics      0700: from templates/etcd-backup-metrics.sh, for node_exporter
 //   /etc/systemd/system/etcd-backup.service    from templates/etcd-backup.service
 //   /etc/systemd/system/etcd-backup.timer      from templates/etcd-backup.timer
 //
@@ -47,6 +48,7 @@ import {
   backupProgramValues,
   backupServiceValues,
   backupTimerValues,
+  metricsProgramValues,
   removalOfOldMetrics,
 } from './etcd/backup/service.ts'
 import { requiredFreeSpace } from './etcd/backup/space.ts'
@@ -129,11 +131,13 @@ async function backupProgram(member: Host) {
     'etcd-backup.sh',
     backupProgramValues(cluster, member, await requiredFreeSpace(member)),
   )
+  const metrics = template('etcd-backup-metrics.sh', metricsProgramValues(cluster, member))
   return [
     directory(paths.backupDirectory(cluster), { mode: '0700' }), // /var/backups/etcd/demo
     managedDirectory(cluster.install.directory),
     directory(dirname(program)),
     ...(await removalOfOldMetrics(member)),
+    file(paths.metricsScript(cluster), metrics, { mode: '0700' }), // the service runs it after each backup
     // The program has the command of `backup: { copy: 'rclone copy "$SNAPSHOT" offsite:etcd/' }`, which can hold a
     // password. So only root may read the program, and a diff shows only the other lines.
     withLosses(

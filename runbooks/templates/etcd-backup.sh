@@ -12,7 +12,6 @@ CA=/etc/etcd/ssl/client-ca.crt
 CERTIFICATE=/etc/etcd/ssl/client/tls.crt
 KEY=/etc/etcd/ssl/client/tls.key
 SETTINGS='/etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service'
-COPY_STATE=/var/lib/etcd-backup-copy
 # {% # Such as /opt/etcd/3.7.5/etcdctl and /opt/etcd/3.7.5/etcdutl. etcd 3.4 restores with etcdctl. %}
 ETCDCTL={{etcdctl}}
 RESTORER={{restorer}}
@@ -23,14 +22,12 @@ KEEP_DAILY={{keepDaily}}
 # {% # They are 4 and 256000000 if etcd uses the same disk, and otherwise 2 and 128000000. %}
 ROOM_DATABASES={{room.databases}}
 ROOM_SPARE={{room.spare}}
-# {% # The defaults are '' (no command), /var/lib/prometheus/node-exporter (used if it exists) and 1800 (seconds). %}
+# {% # The defaults are '' (no command) and 1800 (seconds). %}
 COPY={{copy}}
-TEXTFILES={{textfiles}}
 STEP_TIMEOUT={{stepTimeout}}
 
 # Saves a snapshot of this host's member, test-restores it, and prunes old snapshots.
-# Usage: etcd-backup            as root
-#        etcd-backup metrics    only writes the files for node_exporter. Both backup services run this when they end
+# Usage: etcd-backup    as root
 #
 # A snapshot is a backup only if its manifest is next to it. The manifest is written last and removed first. All other
 # work happens in .working. So after a kill, each backup is either complete or removed by the next run.
@@ -262,49 +259,9 @@ prune() {
   done <"$WORK/all"
 }
 
-# Prints when the first certificate of a file expires, in seconds since 1970. Not every host has openssl, so this searches
-# the DER bytes for two consecutive times. The second time is notAfter (RFC 5280, Validity).
-expiry_of() { # FILE
-  expiry=$(sed -n '/-BEGIN/,/-END/{/-END/q;/-BEGIN/!p;}' "$1" | base64 -d | od -An -vtx1 | tr -d ' \n' | sed -E '
-    s/.*5a1[78]0[df]((3[0-9]){12,14})5a.*/\1/; s/3(.)/\1/g
-    s/^.{12}$/20&/; s/^(....)(..)(..)(..)(..)(..)$/\1-\2-\3 \4:\5:\6/')
-  date -ud "${expiry:?}" +%s
-}
-
-# Another user may control the textfile directory. So the file is new, has its final mode, and is then only renamed.
-publish() { # NAME: writes the standard input to the current directory
-  rm -f ".$1.$$"
-  (umask 022 && dd of=".$1.$$" conv=excl status=none)
-  mv -fT ".$1.$$" "$1"
-}
-
-# For node_exporter's textfile collector. After a failure, the time of the last good backup stays.
-write_metrics() {
-  cd -P "$TEXTFILES" 2>/dev/null || return 0
-  [ "$PWD" = "$TEXTFILES" ] || die 2 "$TEXTFILES leads to $PWD. Set monitoring.textfiles to a path without links"
-  # Prometheus renames the label cluster if the job of node_exporter has it too.
-  labels="cluster=\"$CLUSTER\",etcd_cluster=\"$CLUSTER\",member=\"$MEMBER\""
-  saved=0
-  for file in "$DIRECTORY/$CLUSTER-$MEMBER"-*.json; do
-    if [ -e "$file" ] && [ "$(date -r "$file" +%s)" -le "$(date +%s)" ]; then saved=$(date -r "$file" +%s); fi
-  done
-  {
-    printf '%s\n' "etcd_backup_last_success_timestamp_seconds{$labels} $saved"
-    for file in server/tls.crt peer/tls.crt client/tls.crt client-ca.crt peer-ca.crt; do
-      expiry=$(expiry_of "${CA%/*}/$file" 2>/dev/null) || continue
-      printf '%s\n' "etcd_certificate_not_after_timestamp_seconds{$labels,certificate=\"$file\"} $expiry"
-    done
-  } | publish etcd.prom
-  [ -e "$COPY_STATE/copied" ] || return 0
-  at=$(field at "$(cat "$COPY_STATE/copied")")
-  printf '%s\n' "etcd_backup_last_copy_timestamp_seconds{$labels} $(date -d "${at:-@0}" +%s)" | publish etcd-backup-copy.prom
-}
-
-if [ "$*" = metrics ]; then
-  write_metrics
-  exit
-fi
-[ $# = 0 ] || die 2 'usage: etcd-backup [metrics]'
+# The services of 0.10.0 call this, and a run replaces them after this program.
+[ "$*" != metrics ] || exec "$0-metrics"
+[ $# = 0 ] || die 2 'usage: etcd-backup'
 # During an upgrade with packages, a member has no etcdutl until its own turn.
 if [ ! -x "$RESTORER" ] && "$ETCDCTL" version 2>&1 | grep -q '^etcdctl version: 3\.4\.'; then RESTORER=$ETCDCTL; fi
 for program in "$ETCDCTL" "$RESTORER"; do

@@ -120,6 +120,7 @@ export const logFiles = (etcd: ClusterSpec['etcd']) =>
 
 export const wrapperFile = (cluster: ClusterSpec) => `${cluster.install.bin}/etcdctls`
 export const backupScript = (cluster: ClusterSpec) => `${cluster.install.directory}/libexec/etcd-backup`
+export const metricsScript = (cluster: ClusterSpec) => `${backupScript(cluster)}-metrics`
 export const backupDirectory = (cluster: ClusterSpec) => `${cluster.backup.directory}/${cluster.name}`
 export const backupService = 'etcd-backup.service'
 export const backupTimer = 'etcd-backup.timer'

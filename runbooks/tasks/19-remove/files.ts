@@ -137,6 +137,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     ...Object.values(paths.certificateRecord),
     paths.wrapperFile(cluster),
     paths.backupScript(cluster),
+    paths.metricsScript(cluster),
     paths.haproxyConfig,
     paths.keepalivedConfig,
     paths.keepalivedCheckScript,

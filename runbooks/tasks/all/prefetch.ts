@@ -115,6 +115,7 @@ const onMember = (cluster: Cluster) => {
       ...binaries.flatMap(name => [paths.binary(cluster, name), `${cluster.install.bin}/${name}`]),
       ...[paths.tmpfilesOverride, paths.startedLink, paths.revokedFile, ...pairs.map(({ key }) => key)],
       paths.backupScript(cluster),
+      paths.metricsScript(cluster),
       ...[paths.backupService, paths.backupTimer].map(unit => `/etc/systemd/system/${unit}`),
     ],
     units: [paths.backupTimer, paths.backupService],

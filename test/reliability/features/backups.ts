@@ -30,7 +30,7 @@ export const createBackups = ({ dataOf, runs, form }: Machines, hasAuthenticatio
     write(m, `${BACKUPS}/${manifest.file}`, manifest.sha256)
     write(m, `${BACKUPS}/${manifest.file.replace(/db$/, 'json')}`, JSON.stringify(manifest))
     const [, textfiles] =
-      /^TEXTFILES=(\/srv\/.*)/m.exec(m.files.get('/opt/etcd/libexec/etcd-backup')?.text ?? '') ?? []
+      /^TEXTFILES=(\/srv\/.*)/m.exec(m.files.get('/opt/etcd/libexec/etcd-backup-metrics')?.text ?? '') ?? []
     if (textfiles)
       write(m, `${textfiles}/etcd.prom`, 'etcd_backup_last_success_timestamp_seconds{cluster="demo",} 1')
   }

@@ -50,6 +50,7 @@ export const running = async (backupError?: string) => {
   })
   for (const { name } of demo.members) {
     w.write(name, paths.backupScript(demo), HEADER)
+    w.write(name, paths.metricsScript(demo), HEADER)
     w.write(name, paths.releaseDirectory(demo), '')
   }
   return { ...w, demo, backups }

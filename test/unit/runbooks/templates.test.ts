@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { HEADER } from '../../../lib/resources/files.ts'
 import type { Values } from '../../../lib/template.ts'
 import { copyProgramValues } from '../../../runbooks/etcd/backup/restic/service.ts'
-import { backupProgramValues } from '../../../runbooks/etcd/backup/service.ts'
+import { backupProgramValues, metricsProgramValues } from '../../../runbooks/etcd/backup/service.ts'
 import { template } from '../../../runbooks/etcd/config/template.ts'
 import { profileValues, wrapperValues } from '../../../runbooks/etcd/install/etcdctl-wrapper.ts'
 import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
@@ -62,6 +62,7 @@ test('shellcheck finds nothing in any branch of the filled shell templates', nee
   const elsewhere = { repository: '', passwordFile: '', keepDaily: 30, prune: true }
   const cases: Record<string, Values[]> = {
     'etcd-backup-copy.sh': [copyProgramValues(old, member, elsewhere)],
+    'etcd-backup-metrics.sh': [metricsProgramValues(old, member)],
     'etcd-backup.sh': [backupProgramValues(old, member)],
     'etcd-balancer.sh': [8404, 0].map(statsPort => ({ statsPort, port: 2379 })),
     'etcd-firewall.sh': [{}],

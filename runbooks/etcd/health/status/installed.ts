@@ -61,6 +61,7 @@ const checksOf = (host: Host) => {
         file(paths.binary(cluster, 'etcd'), '01-install', paths.unitFile),
         unit(paths.backupTimer, host.file(paths.backupScript(cluster)), '08-backup'),
         file(paths.backupScript(cluster), '08-backup', UNITS + paths.backupService),
+        file(paths.metricsScript(cluster), '08-backup', UNITS + paths.backupService),
       ]
     : [
         ...firewall,

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, writeFileSync } from '
 import { join } from 'node:path'
 import { MANAGED, sha256 } from '../../../../lib/resources/files.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
-import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
+import { backupProgramValues, metricsProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { copyState } from '../../../../runbooks/etcd/inventory/paths.ts'
@@ -106,7 +106,9 @@ export const host = (
   const etc = join(place, 'etc')
   const ssl = join(etc, 'ssl')
   const program = template('etcd-backup.sh', backupProgramValues(of, of.members[0]!))
-  executable(script, program.replaceAll('/etc/etcd', etc).replace(copyState, place))
+  executable(script, program.replaceAll('/etc/etcd', etc))
+  const metrics = template('etcd-backup-metrics.sh', metricsProgramValues(of, of.members[0]!))
+  executable(`${script}-metrics`, metrics.replaceAll('/etc/etcd', etc).replace(copyState, place))
   const listenOn = (url: string) =>
     executable(
       join(etc, 'etcd.yaml'),
@@ -130,6 +132,8 @@ export const host = (
     },
     files: () => readdirSync(directory).filter(name => !['.lock', '.copied'].includes(name)),
     has: (name: string) => existsSync(join(directory, name)),
+    /** As the services do when they end. */
+    writeMetrics: () => spawnSync(`${script}-metrics`, { encoding: 'utf8' }),
     run: (words: string[] = [], shell = ['dash'], env: Record<string, string> = {}) =>
       spawnSync(shell[0]!, [...shell.slice(1), script, ...words], {
         encoding: 'utf8',

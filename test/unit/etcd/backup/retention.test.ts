@@ -79,14 +79,14 @@ test('a backup from the future does not count as the last good backup when space
 })
 
 test('the metric ignores a backup from the future', () => {
-  const { seed, run, directory, place } = host({}, of => {
+  const { seed, writeMetrics, directory, place } = host({}, of => {
     of.monitoring.textfiles = join(of.install.directory, '..')
   })
   for (const year of [2020, 2099]) {
     seed(`${year}0101T000000Z`)
     utimesSync(join(directory, `demo-etcd1-${year}0101T000000Z.json`), 0, Date.UTC(year, 0) / 1000)
   }
-  run(['metrics'])
+  writeMetrics()
   assert.match(readFileSync(join(place, 'etcd.prom'), 'utf8'), /last_success.* 1577836800\n/)
 })
 

@@ -101,11 +101,11 @@ test(
   needs('openssl'),
   () => {
     const textfiles = join(temporaryFolder(), 'textfiles')
-    const { run, ssl, files, directory, behave } = host({}, of => {
+    const { run, writeMetrics, ssl, files, directory, behave } = host({}, of => {
       of.monitoring.textfiles = textfiles
     })
     assert.equal(run().status, 0)
-    assert.equal(run(['metrics']).status, 0)
+    assert.equal(writeMetrics().status, 0)
     assert.equal(existsSync(textfiles), false)
 
     mkdirSync(textfiles)
@@ -125,7 +125,7 @@ test(
     utimesSync(manifest, 1_700_000_000, 1_700_000_000)
     behave('down')
     assert.equal(run().status, 3)
-    assert.equal(run(['metrics']).status, 0)
+    assert.equal(writeMetrics().status, 0)
     assert.deepEqual(readdirSync(textfiles), ['etcd.prom'])
     assert.equal(modeOf(join(textfiles, 'etcd.prom')), '644')
     assert.equal(
@@ -138,6 +138,14 @@ etcd_certificate_not_after_timestamp_seconds{cluster="demo",etcd_cluster="demo",
   },
 )
 
+test('a service of 0.10.0 still gets its metrics from the backup program, and no second backup', () => {
+  const { run, files, place } = host({}, of => {
+    of.monitoring.textfiles = join(of.install.directory, '..')
+  })
+  assert.equal(run(['metrics']).status, 0)
+  assert.deepEqual([files(), existsSync(join(place, 'etcd.prom'))], [[], true])
+})
+
 test('the owner of the textfile directory cannot redirect the metrics with a link', () => {
   const place = temporaryFolder()
   const [textfiles, canary] = [join(place, 'textfiles'), join(place, 'canary')]
@@ -145,9 +153,9 @@ test('the owner of the textfile directory cannot redirect the metrics with a lin
   mkdirSync(textfiles)
   symlinkSync(textfiles, join(place, 'link'))
   const exportTo = (path: string) => {
-    const { run } = host({}, of => Object.assign(of.monitoring, { textfiles: path }))
+    const { run, writeMetrics } = host({}, of => Object.assign(of.monitoring, { textfiles: path }))
     run()
-    return run(['metrics']).stderr
+    return writeMetrics().stderr
   }
   assert.match(exportTo(join(place, 'link')), /Set monitoring.textfiles to a path without links/)
   assert.deepEqual(readdirSync(textfiles), [])

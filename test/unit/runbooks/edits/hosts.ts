@@ -17,7 +17,8 @@ const write = (m: Machine, path: string, text: string) => put(m, path, [], { tex
 const variable = (text: string, name: string) => new RegExp(`^${name}=(\\S*)`, 'm').exec(text)?.[1] ?? ''
 const programOf = (m: Machine, unit: string) =>
   variable(textOf(m, `/etc/systemd/system/${unit}.service`), 'ExecStart')
-const backupSetting = (m: Machine, name: string) => variable(textOf(m, programOf(m, 'etcd-backup')), name)
+const backupSetting = (m: Machine, name: string) =>
+  variable(textOf(m, programOf(m, 'etcd-backup') + (name === 'TEXTFILES' ? '-metrics' : '')), name)
 const manifest = () =>
   JSON.stringify(manifestAt('06:10', { at: new Date().toISOString().replace(/\.\d+/, '') }))
 

@@ -19,10 +19,9 @@ const copy = ({
   times = [] as string[],
   wait = 60,
 }) => {
-  const { place, directory, script, tool, run } = host({}, of => {
+  const { place, directory, script, tool, run, writeMetrics } = host({}, of => {
     of.monitoring.textfiles = join(of.install.directory, '..')
   })
-  const backupProgram = readFileSync(script)
   const demo = cluster()
   demo.backup.directory = join(place, 'backups')
   const values = copyProgramValues(demo, demo.members[0]!, {
@@ -48,9 +47,7 @@ if [ $1 = ${fails[0]} ] && mkdir ${place}/failed; then echo '${fails[1]}' >&2; [
 case $1 in backup) echo '{"snapshot_id":"ab"}' ;; dump) cat ".$3" ;; esac`,
   )
   const { status, stderr } = run()
-  // The service's ExecStopPost.
-  writeFileSync(script, backupProgram)
-  run(['metrics'])
+  writeMetrics()
   const read = (name: string) => readFileSync(join(place, name), 'utf8').trim()
   return { status, stderr, calls: read('calls'), metric: Number(read('etcd-backup-copy.prom').split(' ')[1]) }
 }

@@ -106,6 +106,17 @@ const FAULTS: [fault: string, finding: string, hosts: Hosts, inventory?: object]
     withText('etcd2', '/etc/systemd/system/etcd-backup.service', `ExecStart=${BACKUP}`),
   ],
   [
+    'a deleted metrics program',
+    'warn missing-file',
+    {
+      etcd2: {
+        files: { [BACKUP]: {} },
+        units: { 'etcd-backup.timer': { ActiveState: 'active', UnitFileState: 'enabled' } },
+        texts: { '/etc/systemd/system/etcd-backup.service': `ExecStopPost=${BACKUP}-metrics` },
+      },
+    },
+  ],
+  [
     'a deleted key of HAProxy',
     'warn missing-file',
     { lb1: { files: { '/etc/haproxy/etcd/check/tls.pem': undefined } } },

@@ -9,6 +9,7 @@
 - name: Copy the program and its units
   ansible.builtin.copy: { src: '{{ own }}{{ item.path }}', dest: '{{ item.path }}', mode: '{{ item.mode }}' }
   loop:
+    - { path: /opt/etcd/libexec/etcd-backup-metrics, mode: '0700' }
     - { path: /opt/etcd/libexec/etcd-backup, mode: '0700' }
     - { path: /etc/systemd/system/etcd-backup.service, mode: '0644' }
     - { path: /etc/systemd/system/etcd-backup.timer, mode: '0644' }
