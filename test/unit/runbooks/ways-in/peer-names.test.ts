@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { CA_KINDS } from '../../../../runbooks/etcd/pki/ca.ts'
-import { addNextCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
+import { addNextCa, isRotating } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { settingsOf } from '../../../reliability/features/features.ts'
 import { createWorld, type Settings } from '../../../reliability/features/world.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
@@ -53,7 +53,7 @@ test('during a rotation, the successor of a dead member requires that name, unti
   await run('11-members')
   assert.deepEqual(required(), GUARDED)
 
-  await run('12-rotate-certificates', '--ca', '--finish', '--clients-updated')
+  await run('12-rotate-certificates', '--ca', 'peer')
   await run('all')
   assert.deepEqual(required(), OPEN)
 })
@@ -85,4 +85,12 @@ test('a replaced member requires no name that the other members do not require',
   site.settings['pki.guardPeers'] = true
   await run('11-members', '--replace', 'etcd3')
   assert.deepEqual(required(), OPEN)
+})
+
+test('a rotation of only the client CA ends, and the name stays for the old certificates of clients', async () => {
+  const { site, world, run, required } = await sharingCa()
+  await run('12-rotate-certificates', '--ca', 'client', '--finish', '--clients-updated')
+  assert.equal(isRotating(world.inventory(settingsOf(site)), 'client'), false)
+  await run('all')
+  assert.deepEqual(required(), GUARDED)
 })
