@@ -46,8 +46,14 @@ export const textOf = (path: string): string | undefined =>
 export const backupPath = (path: string): string =>
   `${path}.before-${new Date().toISOString().replace(/[-:.]/g, '')}`
 
+let syncs = 0
+
+/** Rises with each durable change of a local file. A cache of such files has it in its key. */
+export const localWrites = (): number => syncs
+
 /** Calls fsync(2) on a file or directory. */
 export const sync = (path: string): void => {
+  syncs++
   const handle = openSync(path, 'r')
   try {
     fsyncSync(handle)

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net'
 import { basename } from 'node:path'
+import { memoize } from '../../../lib/util/functions.ts'
 import { template } from '../config/template.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
@@ -45,6 +46,9 @@ const clientValues = (cluster: ClusterSpec, folder: ClientFolder, password = '')
   }
 }
 
+// A run compares each folder several times.
+const filled = memoize(json => template(...(JSON.parse(json) as Parameters<typeof template>)))
+
 /** The configuration of a client's program and of etcdctl, and a README: texts by file name. They can contain the password. */
 export const configurationFiles = (
   cluster: ClusterSpec,
@@ -57,7 +61,7 @@ export const configurationFiles = (
   return Object.fromEntries(
     [...ofProgram, 'etcdctl.env', 'README.md'].map(path => [
       basename(path),
-      template(`clients/${path}`, values),
+      filled(JSON.stringify([`clients/${path}`, values])),
     ]),
   )
 }

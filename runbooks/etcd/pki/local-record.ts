@@ -2,8 +2,9 @@ import { X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed } from '../../../lib/errors/problem.ts'
-import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
+import { localWrites, replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import { keepSessionsAlive } from '../../../lib/ssh/heartbeat.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
@@ -89,12 +90,27 @@ export const caEntry = (name: string, pem: string): Recorded => ({
 })
 
 // PEM or DER.
-const certificateIn = memoize(file =>
-  attempt(() => inspectCertificate(String(new X509Certificate(Buffer.from(file, 'latin1'))))),
+const certificateIn = memoize(
+  file =>
+    inspectCertificate(file) ??
+    attempt(() => inspectCertificate(String(new X509Certificate(Buffer.from(file, 'latin1'))))),
 )
 
-const filesBelow = (folder: string): string[] =>
-  existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : []
+type WithPki = Pick<ClusterSpec, 'pki'> & Partial<Pick<Cluster, 'facts'>>
+
+/** A run reads the PKI directory as often as the hosts, and again after each of its own writes. Callers must not change the result. */
+const cached = <T>({ pki, facts }: WithPki, what: string, read: () => T): T =>
+  facts ? facts.derive(`${what} in ${pki.directory} ${localWrites()}`, read) : read()
+
+const isDirectory = (path: string) => attempt(() => statSync(path).isDirectory())
+
+/** The paths start with `folder`. The option `recursive` would call stat(2) for each file. */
+const filesBelow = (root: string, folder: string): string[] =>
+  readdirSync(`${root}/${folder}`, { withFileTypes: true }).flatMap(entry => {
+    const path = `${folder}${entry.name}`
+    const isFolder = entry.isDirectory() || (entry.isSymbolicLink() && isDirectory(`${root}/${path}`))
+    return isFolder ? filesBelow(root, `${path}/`) : path
+  })
 
 /** The path of the directory for revoked certificates, which may not exist. @throws Problem exit 1 if it is a file */
 export const revokedDirectory = ({ pki }: Pick<ClusterSpec, 'pki'>): string => {
@@ -111,15 +127,20 @@ export const revokedDirectory = ({ pki }: Pick<ClusterSpec, 'pki'>): string => {
 }
 
 /** The client certificates in all subdirectories of the PKI directory, or in `only`. `path` is relative to the PKI directory. */
-export const clientCertificates = ({ pki }: Pick<ClusterSpec, 'pki'>, only: typeof REVOKED | '' = '') =>
-  filesBelow(only ? revokedDirectory({ pki }) : pki.directory)
-    .map(path => join(only, path))
+export const clientCertificates = (cluster: WithPki, only: typeof REVOKED | '' = '') =>
+  cached(cluster, `certificates ${only}`, () => readCertificates(cluster, only))
+
+const readCertificates = ({ pki }: WithPki, only: string) =>
+  (existsSync(only ? revokedDirectory({ pki }) : pki.directory)
+    ? filesBelow(pki.directory, only && `${only}/`)
+    : []
+  )
     // In the directory for revoked certificates, any file name counts.
     .filter(path => /^revoked\/.*(?<!\.key)$|\/[^/]*\.(crt|cer|pem)$/.test(path))
     .sort()
     .flatMap(path => {
       keepSessionsAlive()
-      const facts = certificateIn(attempt(() => readFileSync(join(pki.directory, path), 'latin1')) ?? '')
+      const facts = certificateIn(attempt(() => readFileSync(`${pki.directory}/${path}`, 'latin1')) ?? '')
       return facts && !facts.isCa ? [{ path, isRevoked: path.startsWith(`${REVOKED}/`), ...facts }] : []
     })
 
@@ -135,7 +156,10 @@ export const recordFile = ({ pki }: Pick<ClusterSpec, 'pki'>): Recorded[] =>
   parseRecord(textOf(join(pki.directory, LOCAL_RECORD)))
 
 /** The record in the PKI directory, merged with the client folders and the revoked certificates there. */
-export const localRecord = (cluster: Pick<ClusterSpec, 'pki'>): Recorded[] => {
+export const localRecord = (cluster: WithPki): Recorded[] =>
+  cached(cluster, 'record', () => readRecord(cluster))
+
+const readRecord = (cluster: WithPki): Recorded[] => {
   const certificates = clientCertificates(cluster)
   const clients = certificates.flatMap(({ path, serial }): Recorded | [] => {
     const [, name] = /^(?:access|revoked)\/(\w[\w.@-]*)(?:[./].*)?\/\1\.crt$/.exec(path) ?? []
