@@ -1,10 +1,5 @@
 # shellcheck shell=sh
-# Users, roles and connections. The last line of a list is `complete` on success.
-
-login_error() { # NAME [PASSWORD_UPLOAD]: prints etcdctl's error, if any. Without an upload, the password is wrong
-  if [ $# = 2 ]; then cat "$SESSION/$2"; else echo no-such-password; fi |
-    { etcdctl --user="$1" get x >/dev/null; } 2>&1 || :
-}
+# Whether authentication is on, and the connections and keys of clients.
 
 all_newer_than_3_4() { # fails if a member does not answer
   statuses=$(etcdctl --command-timeout="${PROBE_TIMEOUT}s" endpoint status --cluster -w json 2>/dev/null) || return
@@ -28,32 +23,6 @@ auth_state() { # CERTIFICATE KEY: prints `on`, `off`, or etcdctl's error
       esac
       ;;
   esac
-}
-
-# While authentication is off, a client can create any name. So only the JSON has all names, and none can forge a line.
-# Each name needs a request, so only the given names are read in detail.
-list_and_get() { # user|role NAME...: prints `users JSON` and `user NAME JSON`, or fails with etcdctl's error
-  kind=$1
-  shift
-  if ! all=$(etcdctl "$kind" list -w json 2>&1) || ! names=$(etcdctl "$kind" list 2>&1); then
-    printf '%s\n' "$all" "${names-}"
-    return 1
-  fi
-  printf '%ss %s\n' "$kind" "$(printf '%s\n' "$all" | tail -n 1)"
-  printf '%s\n' "$names" | grep -axF -e "$(printf '%s\n' "$@")" | grep -ax '[^{][^{]*' | sort -u | while IFS= read -r name; do
-    printf '%s %s ' "$kind" "$name"
-    etcdctl "$kind" get -w json -- "$name" </dev/null || echo
-  done
-}
-
-users_and_roles() { # NAME...: reads both at the same time. Without an error, the last line is `complete`
-  { list_and_get role "$@" && echo complete; } >"$SESSION/roles" &
-  if list_and_get user "$@"; then
-    wait $! || :
-    cat "$SESSION/roles"
-  else
-    wait $! || :
-  fi
 }
 
 # Leaves out etcd, whose gateway connects to its own member, and HAProxy, backups and the runbooks.

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto'
+import { createHmac, randomBytes } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed, refused } from '../../../lib/errors/problem.ts'
@@ -8,6 +8,7 @@ import { disableSudoLog } from '../../../lib/ssh/sudo.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { inParts } from '../../../lib/steps/parts.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 import { bytesOf, Secret } from '../../../lib/util/secret.ts'
 import { decodeText } from '../../../lib/util/typed-text.ts'
 import { type ClientFolder, clientFolders, roleOf, usesGateway } from './access.ts'
@@ -62,11 +63,18 @@ export const resetPassword = (folder: ClientFolder): Script => sh`
   ${addUser(folder)}
   etcdctl user grant-role ${folder.user} ${roleOf(folder.user, folder.access)}`
 
-/** A login is slow on purpose, so it is cached like a fact. */
-const loginError = (member: Host, user: string, password: Secret | string): Promise<string> =>
+/** Stands for a password in the member's record of logins. Without the client's private key, no guess can be tested against it. */
+const proofOf = ({ user, key }: ClientFolder, password?: Secret): string | undefined => {
+  const privateKey = attempt(() => readFileSync(key))
+  if (!password || !privateKey?.includes('PRIVATE KEY-----')) return
+  return createHmac('sha256', privateKey).update(`${user}\n`).update(bytesOf(password)).digest('hex')
+}
+
+/** A login is slow on purpose, so it is cached like a fact. The member remembers the `proof` of a login that works. */
+const loginError = (member: Host, user: string, password: Secret | string, proof?: string): Promise<string> =>
   member.cluster.facts.derive(
     `login ${member.name} ${user} ${sha256(bytesOf(password))}`,
-    async () => (await member.$`login_error ${user} ${upload(password)}`).stdout,
+    async () => (await member.$`login_error ${user} ${upload(password)} ${proof ?? []}`).stdout,
   )
 
 /** A user may lack the right to read the key of the test. */
@@ -90,14 +98,17 @@ const filterByLogin = async <Item>(member: Host, items: Item[], test: (item: Ite
 export const withRejectedPassword = async (member: Host): Promise<Set<string>> => {
   const folders = clientFolders(member.cluster).filter(({ access }) => usesGateway(access))
   if (!folders.length) return new Set()
-  const { users } = await readUsersAndRoles(member)
-  const rejected = await filterByLogin(
-    member,
-    folders.filter(({ user }) => users.has(user)),
-    async folder =>
-      /authentication failed|no password user/.test(
-        await loginError(member, folder.user, passwordOf(folder) ?? 'unknown'),
-      ),
+  const { users, logins } = await readUsersAndRoles(member)
+  const untested = folders.flatMap(folder => {
+    if (!users.has(folder.user)) return []
+    const password = passwordOf(folder)
+    const proof = proofOf(folder, password)
+    return proof && logins.has(proof) ? [] : { user: folder.user, password, proof }
+  })
+  const rejected = await filterByLogin(member, untested, async ({ user, password, proof }) =>
+    /authentication failed|no password user/.test(
+      await loginError(member, user, password ?? 'unknown', proof),
+    ),
   )
   return new Set(rejected.map(({ user }) => user))
 }

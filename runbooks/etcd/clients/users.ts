@@ -30,27 +30,37 @@ const parsePermission = ({ permType = 0, key = '', range_end = '' }: PermissionJ
     .flatMap((bound, at) => (bound === '\0' ? ['', '--from-key'][at]! : bound || [])),
 })
 
-/** Each name needs two requests, which run at the same time. */
+/** Each name needs two requests, unless the member remembers the answers. */
 const USERS_IN_SCRIPT = 50
+
+/** `logins` has the proof of each password that etcd has accepted since its users last changed. */
+type Found = UsersAndRoles & { logins: Set<string> }
 
 /**
  * All users and roles. Only admins, clients of the inventory and the names in `also` have their roles and permissions.
  * @throws Problem exit 1 if etcd does not list them
  */
-export const readUsersAndRoles = (member: Host, also: string[] = []): Promise<UsersAndRoles> =>
+export const readUsersAndRoles = (member: Host, also: string[] = []): Promise<Found> =>
   member.cluster.facts.derive(`users ${member.name} ${also}`, async () => {
-    const names = [...(await adminUsers(member)), ...clientNames(member.cluster), ...also]
+    const names = new Set([...(await adminUsers(member)), ...clientNames(member.cluster), ...also])
     const list = (part: string[]) => listUsersAndRoles(member, part)
-    const parts = await inParts(member.cluster, ['read', 'users'], names, list, USERS_IN_SCRIPT)
-    return parseUsersAndRoles(parts.flat())
+    // The first answer has all names, and usually all details.
+    const lines = await list([...names].slice(0, USERS_IN_SCRIPT))
+    const first = parseUsersAndRoles(lines, names)
+    const missing = [...names].slice(USERS_IN_SCRIPT).filter(first.lacksDetails)
+    if (!missing.length) return first.found
+    const parts = await inParts(member.cluster, ['read', 'users'], missing, list, USERS_IN_SCRIPT)
+    return parseUsersAndRoles([lines, ...parts].flat(), names).found
   })
 
 /** Unlike `readUsersAndRoles`, it needs no request for each client. */
-export const hasUser = async (member: Host, name: string): Promise<boolean> =>
-  parseUsersAndRoles(await listUsersAndRoles(member, [name])).users.has(name)
+export const hasUser = async (member: Host, name: string): Promise<boolean> => {
+  const read = async () => parseUsersAndRoles(await listUsersAndRoles(member, []), new Set()).found
+  return (await member.cluster.facts.derive(`user names ${member.name}`, read)).users.has(name)
+}
 
 const listUsersAndRoles = async (member: Host, names: string[]): Promise<string[]> => {
-  const lines = linesOf(await member.output(sh`users_and_roles ${names}`))
+  const lines = linesOf(await member.output(sh`users_and_roles ${member.cluster.etcd.metricsPort} ${names}`))
   if (lines.at(-1) !== 'complete')
     throw failed(`Cannot list the users and roles on ${member.name}`, {
       output: lastLinesOf(lines.join('\n'), 3),
@@ -60,18 +70,26 @@ const listUsersAndRoles = async (member: Host, names: string[]): Promise<string[
 }
 
 /** Each part lists all names again, so a list does not replace the details of an earlier part. */
-const parseUsersAndRoles = (lines: string[]): UsersAndRoles => {
-  const users = new Map<string, string[]>()
-  const roles = new Map<string, Permission[]>()
+const parseUsersAndRoles = (lines: string[], wanted: Set<string>) => {
+  const found: Found = { users: new Map(), roles: new Map(), logins: new Set() }
+  const { users, roles, logins } = found
+  const detailed = new Set<string>()
   for (const line of new Set(lines)) {
-    const [, kind, name = '', json = ''] = /^(users?|roles?) (?:([^{]*) )?(\{.*)$/s.exec(line) ?? []
+    if (line.startsWith('login ')) logins.add(line.slice('login '.length))
+    const [, kind, name, json = ''] = /^(users?|roles?) (?:([^{]*) )?(\{.*)$/s.exec(line) ?? []
+    // The member may remember other names, from an earlier inventory.
+    if (!kind || (name !== undefined && !wanted.has(name))) continue
     const entry: ListJson = attempt(() => JSON.parse(json)) ?? {}
-    if (kind === 'users') for (const name of entry.users ?? []) users.set(name, users.get(name) ?? [])
-    if (kind === 'roles') for (const name of entry.roles ?? []) roles.set(name, roles.get(name) ?? [])
+    if (kind === 'users') for (const name of entry.users ?? []) users.getOrInsert(name, [])
+    if (kind === 'roles') for (const name of entry.roles ?? []) roles.getOrInsert(name, [])
+    if (name === undefined) continue
     if (kind === 'user') users.set(name, entry.roles ?? [])
     if (kind === 'role') roles.set(name, entry.perm?.map(parsePermission) ?? [])
+    detailed.add(`${kind} ${name}`)
   }
-  return { users, roles }
+  const lacksDetails = (name: string) =>
+    (users.has(name) && !detailed.has(`user ${name}`)) || (roles.has(name) && !detailed.has(`role ${name}`))
+  return { found, lacksDetails }
 }
 
 /** `root`, followed by the common name of the installed admin certificate if that differs. */

@@ -15,6 +15,10 @@ uses_tls() { # whether the client port uses TLS
   loaded_settings | grep -qE '^client-transport-security|^ETCD_CERT_FILE=|--cert-file='
 }
 
+client_scheme() { # prints http or https
+  if uses_tls; then echo https; else echo http; fi
+}
+
 find_etcdctl() { # sets $etcdctl; prefers the binary next to the unit's etcd
   etcdctl=$(sed -nE 's,^ExecStart=(/[^ ]*/)etcd( .*)?$,\1etcdctl,p' /etc/systemd/system/etcd.service 2>/dev/null) || :
   [ -x "$etcdctl" ] || etcdctl=$(systemctl show -p ExecStart etcd.service 2>/dev/null | sed -nE 's,^ExecStart=[{] path=(/[^ ]*/)etcd ;.*,\1etcdctl,p')
@@ -36,7 +40,7 @@ etcdctl_of_process() ( # prints the etcdctl next to the running etcd
 
 # A short request is faster without garbage collection. A snapshot without it would need gigabytes of memory.
 etcdctl_with() { # OPTIONS AND WORDS...
-  find_etcdctl || {
+  { is_about_users "$@" && [ -x "${etcdctl-}" ]; } || find_etcdctl || {
     echo 'there is no etcdctl on this host' >&2
     return 1
   }
@@ -45,7 +49,7 @@ etcdctl_with() { # OPTIONS AND WORDS...
     *) gc=100 ;;
   esac
   if is_about_users "$@"; then
-    NO_PROXY='*' GOMAXPROCS=1 timeout --foreground 15 "$etcdctl" --dial-timeout=3s --command-timeout=5s "$@" && return
+    NO_PROXY='*' GOMAXPROCS=1 GOGC=off timeout --foreground 15 "$etcdctl" --dial-timeout=3s --command-timeout=5s "$@" && return
     [ $? != 124 ] || echo 'Error: context deadline exceeded' >&2
     return 1
   fi
@@ -69,7 +73,7 @@ etcdctl_over() { # SCHEME URL WORDS...
 }
 
 etcdctl_at() { # URL WORDS...: replaces the scheme of the URL with the scheme of this host's member
-  if uses_tls; then etcdctl_over https "$@"; else etcdctl_over http "$@"; fi
+  etcdctl_over "$(client_scheme)" "$@"
 }
 
 # Loopback also works while a member's address changes. But a certificate from pki.from may not cover it.
@@ -95,7 +99,10 @@ etcdctl() { # [--endpoints=ADDRESS:PORT] WORDS...: asks this host's member by de
   case ${1-} in
     --endpoints=*) at=${1#*=} && shift ;;
     # These come by the hundred, and a script with them restarts no member. The search takes as long as a request.
-    user | role) at=${at_for_users:=$(own_address):$(own_port)} ;;
+    user | role)
+      etcdctl_over "${scheme_for_users:=$(client_scheme)}" "${at_for_users:=$(own_address):$(own_port)}" "$@"
+      return
+      ;;
     *) at=$(own_address):$(own_port) ;;
   esac
   etcdctl_at "$at" "$@"

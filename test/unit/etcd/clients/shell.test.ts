@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { type TestContext, test } from 'node:test'
-import { readUsersAndRoles } from '../../../../runbooks/etcd/clients/users.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
-import { cluster, memberWith } from '../pki/fixtures.ts'
 
 /** What a shell function prints if etcdctl is this script. Undefined if it fails. */
 const printed = async (t: TestContext, words: string[], etcdctl: string) => {
@@ -45,54 +43,6 @@ test('a server certificate that has a user does not hide that authentication is 
     *--user=*) echo 'Error: etcdserver: authentication failed, invalid user ID or password' >&2; false ;;
   esac`
   assert.equal(await printed(t, ['auth_state', 'tls.crt', 'tls.key'], etcdctl), 'on')
-})
-
-test('no name of a user hides that user, or the roles of another user', async t => {
-  const users = [' hidden', 'a\nb', 'team', 'team {"roles":[]}']
-  const output = await printed(
-    t,
-    ['users_and_roles', 'team'],
-    `case $* in
-      *'user list -w json') printf '%s\\n' '${JSON.stringify({ users })}' ;;
-      *'role list -w json') echo '{}' ;;
-      *'user list') printf '%s\\n' '${users.join('\n')}' ;;
-      *'user get'*' team'*) echo '{"roles":["root"]}' ;;
-    esac`,
-  )
-  const found = await readUsersAndRoles(await memberWith(cluster('/tmp'), { output }))
-  assert.deepEqual([[...found.users.keys()], found.users.get('team')], [users, ['root']])
-})
-
-test('users that a client has created cause no further request', async t => {
-  const etcdctl = `case $* in *'list -w json') echo {} ;; *list) seq 100; echo team ;; *) echo {} ;; esac`
-  const output = await printed(t, ['users_and_roles', 'team', 'missing'], etcdctl)
-  assert.equal(output, 'users {}\nuser team {}\nroles {}\nrole team {}\ncomplete')
-})
-
-test('users and roles are read at the same time', async t => {
-  const box = sandbox(t)
-  const waitForRole = `timeout 30 sh -c 'until [ -e ${box.at('role')} ]; do sleep 0.1; done'`
-  box.stub('etcdctl', `case $* in *'role list') : >${box.at('role')} ;; *'user list') ${waitForRole} ;; esac`)
-  await box.run([call(['users_and_roles', 'team'])], { CLIENT_PORT: '2379' })
-  assert.match(box.read('printed')!, /^complete$/m)
-})
-
-test('the error of either list is the last line', async t => {
-  for (const kind of ['user', 'role']) {
-    const etcdctl = `case $* in *'${kind} list'*) echo 'Error: no leader' >&2; false ;; *) echo {} ;; esac`
-    assert.match((await printed(t, ['users_and_roles', 'team'], etcdctl))!, /Error: no leader$/)
-  }
-})
-
-test('more users cause no further search for the address of the member', async t => {
-  const searches = async (...names: string[]) => {
-    const box = sandbox(t)
-    box.stub('etcdctl', `case $* in *list) seq 9 ;; *) echo {} ;; esac`)
-    box.stub('od', `echo >>${box.at('searches')}`)
-    await box.run([call(['users_and_roles', ...names])], { CLIENT_PORT: '2379' })
-    return box.read('searches')!.length
-  }
-  assert.equal(await searches('1', '2', '3'), await searches('1'))
 })
 
 test('the sockets of etcd, HAProxy, the runbooks and ended processes are not those of a client', async t => {

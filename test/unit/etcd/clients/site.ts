@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { directory as folder } from '../../../../lib/resources/directories.ts'
+import { simpleCommands } from '../../../../lib/ssh/commands.ts'
 import { attempt } from '../../../../lib/util/functions.ts'
 import { memberSettings } from '../../../../runbooks/04-cluster.ts'
 import { revokedFile, sslDirectory, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
@@ -72,10 +73,15 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
       if (script.startsWith('patroni_')) return patroniAnswer(scan.keys, script)
       if (!script.startsWith('users_and_roles')) return undefined
       const types = ['read', 'write', 'readwrite']
+      const asked = new Set(simpleCommands(script)[0])
+      const isAsked = ([name]: [string, unknown]) => asked.has(name)
       return [
         `users ${JSON.stringify({ users: [...etcd.users.keys()] })}`,
-        ...[...etcd.users].map(([name, roles]) => `user ${name} ${JSON.stringify({ roles })}`),
-        ...[...etcd.roles].map(([name, all]) => {
+        `roles ${JSON.stringify({ roles: [...etcd.roles.keys()] })}`,
+        ...[...etcd.users]
+          .filter(isAsked)
+          .map(([name, roles]) => `user ${name} ${JSON.stringify({ roles })}`),
+        ...[...etcd.roles].filter(isAsked).map(([name, all]) => {
           const perm = all.map(([type, key, end]) => ({
             permType: types.indexOf(type!) || undefined,
             key: base64(key!),

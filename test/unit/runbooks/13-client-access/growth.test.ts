@@ -7,6 +7,7 @@ import pki from '../../../../runbooks/05-pki.ts'
 import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
+import { withRejectedPassword } from '../../../../runbooks/etcd/clients/passwords.ts'
 import { NAMESPACE } from '../../../../runbooks/etcd/clients/programs/patroni/search.ts'
 import { findPrefixes } from '../../../../runbooks/etcd/clients/search.ts'
 import { readUsersAndRoles } from '../../../../runbooks/etcd/clients/users.ts'
@@ -112,16 +113,62 @@ test('Ctrl-C between two folders keeps their certificates recorded, and the same
   assert.deepEqual([etcd.on, etcd.users.size], [true, 5])
 })
 
-test('many users are read in several scripts', async () => {
-  const { w, demo } = await site()
+test('many users are read in several scripts, but clients without a user need none', async () => {
+  const { w, demo, etcd } = await site()
   demo.access = clients('new', 120)
   const sizes: number[] = []
   w.failReads((_, script) => {
-    if (script.startsWith('users_and_roles')) sizes.push(script.split(' ').length - 1)
+    if (script.startsWith('users_and_roles')) sizes.push(script.split(' ').length - 2)
     return false
   })
   await w.run(({ members }) => readUsersAndRoles(members[0]!))
+  assert.deepEqual(sizes.splice(0), [50])
+
+  for (const name of Object.keys(demo.access)) etcd.users.set(name, [name])
+  await w.run(async ({ members }) =>
+    assert.deepEqual((await readUsersAndRoles(members[0]!)).users, etcd.users),
+  )
   assert.deepEqual(sizes, [50, 50, 21])
+})
+
+test('a remembered login counts only for the password and the key of the folder', async () => {
+  const { w, demo, directory } = await site()
+  demo.access = clients('new', 1)
+  await w.run(access, ['--clients-updated'])
+  const proofs = async (remembered = '') => {
+    const output = `users {"users":["new-0"]}\nlogin ${remembered}\ncomplete`
+    const sent: string[] = []
+    await w.run(({ members: [member] }) => {
+      const $ = async (_: unknown, ...words: unknown[]) => {
+        sent.push(String(words.at(-1)))
+        return { stdout: '' }
+      }
+      return withRejectedPassword({ ...member!, output: async () => output, $: $ as never })
+    })
+    return sent
+  }
+  const [proof] = await proofs()
+  assert.deepEqual(await proofs(proof), [])
+  for (const name of ['password', 'new-0.key']) {
+    const path = `${directory}/access/new-0/${name}`
+    const text = fs.readFileSync(path, 'utf8')
+    fs.writeFileSync(path, `x${text}`)
+    assert.equal((await proofs(proof)).length, 1, name)
+    fs.writeFileSync(path, text)
+  }
+})
+
+test('a run with nothing to do reads each old certificate at most twice', async () => {
+  const { w } = await newCluster()
+  w.demo.access = clients('new', 1)
+  await w.run(access)
+  const idle = async () => (await measure(w, () => w.run(all))).reads
+  const before = await idle()
+  const folder = `${w.demo.pki.directory}/access/new-0`
+  fs.copyFileSync(`${folder}/new-0.crt`, `${folder}/copy.crt`)
+  // Each time, it is listed and read.
+  const added = (await idle()) - before
+  assert.ok(added <= 2 * 2, `${added} more reads`)
 })
 
 test('many namespaces are searched in several scripts, and the search is incomplete if one of them fails', async () => {
