@@ -110,22 +110,23 @@ export const usesOtherEtcd = async (
   folder: ClientFolder,
   entries: string[],
 ): Promise<Problem | undefined> => {
-  const state = await inspect(node.cluster)
-  const { etcd, haproxy, virtualAddress } = state
+  const { name, members, loadBalancers, etcd, haproxy, virtualAddress } = node.cluster
   const endpointsAt = (hosts: string[], port: number) => hosts.map(host => ({ host, port: String(port) }))
   const ofHosts = (hostsAt: (host: HostSpec) => string[]) => [
-    ...endpointsAt(state.members.flatMap(hostsAt), etcd.clientPort),
-    ...endpointsAt(state.loadBalancers.flatMap(hostsAt), haproxy.port),
+    ...endpointsAt(members.flatMap(hostsAt), etcd.clientPort),
+    ...endpointsAt(loadBalancers.flatMap(hostsAt), haproxy.port),
   ]
   // The names of the hosts and their `addresses` do not count: in a drill, they can lead to production.
   const own = [
     ...ofHosts(({ address, peerAddress }) => [address, peerAddress]),
     ...endpointsAt(virtualAddress ? [virtualAddress.address] : [], haproxy.port),
-    ...listedEndpoints(node, state),
   ]
   const isAmong = (all: Endpoint[]) => (one: Endpoint) => all.map(keyOf).includes(keyOf(one))
   const endpoints = parseEndpoints(node, entries)
   if (!endpoints.length || endpoints.some(isAmong(own))) return
+  // Only now, because the members would be read again after each delivery.
+  own.push(...listedEndpoints(node, await inspect(node.cluster)))
+  if (endpoints.some(isAmong(own))) return
 
   const open = await openEndpoints(node, endpoints)
   const ofNames = open.length
@@ -143,7 +144,7 @@ export const usesOtherEtcd = async (
     `${folder.user} on ${node.name} uses another etcd, which ${open.length ? 'still answers' : 'does not answer now'}`,
     {
       kind: open.length ? undefined : NEEDS_ADOPT,
-      because: `none of its endpoints is a host of ${state.name}. With new endpoints, the client would lose its keys`,
+      because: `none of its endpoints is a host of ${name}. With new endpoints, the client would lose its keys`,
       next: [
         `in a drill, remove nodes from the inventory. If this cluster replaces that etcd, ${open.length ? 'stop that etcd, and ' : ''}add --adopt.`,
         'If the endpoints reach this cluster through a proxy or NAT, replace them with the addresses of all members. Then run the same command again',

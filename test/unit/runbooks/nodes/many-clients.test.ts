@@ -9,17 +9,22 @@ const workForOneNode = async (otherClients: number) => {
   await run('all')
   for (const node of [on('app1'), on('app2')]) node.files.delete('/etc/billing/etcd/billing.crt')
   let characters = 0
-  w.forge((_, query, honest) => {
+  const totals: number[][] = []
+  const ofMembers: string[] = []
+  w.forge(({ role }, query, honest) => {
+    if (role === 'member' && totals.length === 1) ofMembers.push(query.trim())
     characters += query.length
     return honest
   })
-  const totals: number[][] = []
   w.onRequest((_, { text }) => {
     if (text.includes('keep_old client')) totals.push([w.counts.probes, w.counts.commands, characters])
   })
   await run(ACCESS)
-  return totals[1]!.map((total, at) => total - totals[0]![at]!)
+  return { counts: totals[1]!.map((total, at) => total - totals[0]![at]!), ofMembers }
 }
 
-test('more clients cause no further round trip, command or query for a node', async () =>
-  assert.deepEqual(await workForOneNode(20), await workForOneNode(0)))
+test('a node costs the members one list of users, and more clients cause no further round trip, command or query', async () => {
+  const alone = await workForOneNode(0)
+  assert.deepEqual(alone.ofMembers, ['output users_and_roles 2381'])
+  assert.deepEqual(await workForOneNode(20), alone)
+})
