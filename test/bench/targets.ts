@@ -116,6 +116,9 @@ export const TARGETS: Target[] = [
     unit: 'MB',
     database: MANY_KEYS,
   },
+  { ratio: 'clients_50', means: '50 clients: times as long as without clients, all.ts or status', most: 1.3 },
+  { ratio: 'clients_500', means: '500 clients: times as long as without clients, all.ts or status', most: 4 },
+  { ratio: 'clients_new', means: '50 new clients: times as long as nothing to do without clients', most: 6 },
   { ratio: 'size_time', means: 'ten times the size: times as long, worst runbook', most: 10 },
   { ratio: 'size_memory', means: 'ten times the size: times as much memory, worst runbook', most: 10 },
 ]
