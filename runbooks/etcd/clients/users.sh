@@ -39,7 +39,8 @@ login_error() { # NAME [PASSWORD_UPLOAD [PROOF]]: prints etcdctl's error, if any
 
 # While authentication is off, a client can create any name. In the JSON, none can forge a line.
 list_all() { # user|role: writes the JSON, or etcdctl's error
-  etcdctl "$1" list -w json >"$SESSION/$1-list" 2>&1
+  kind=$1
+  etcdctl "$kind" list -w json >"$SESSION/$kind-list" 2>&1
 }
 
 get_new() { # user|role LIST KNOWN_LINES NAME...: prints `user NAME JSON` for each name that is not known, or fails with the error

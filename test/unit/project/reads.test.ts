@@ -45,7 +45,7 @@ const ETCDCTL_READ =
 /** The session's directory goes away with the run. */
 const HARMLESS_TARGET = /^(\/dev\/null$|\/dev\/tcp\/|\$SESSION\/)/
 
-/** Calls of functions that could change something, but leave nothing behind. */
+/** Calls of functions that could change something, but leave nothing behind on a disk. */
 const EXCEPTIONS = [
   /^test_fsync /, // unlinks its file before the first write
   /^broken_tools$/, // writes only to the session's directory
@@ -53,6 +53,7 @@ const EXCEPTIONS = [
   /^\$etcdctl --no-sync \$@ ls /, // lists the keys of the v2 API
   /^lsinitramfs /, // removes its temporary file
   /^page_sizes /, // its transaction has one get
+  /^mv -f \$SESSION\/users-record \$USERS_RECORD$/, // a cache in /run: see docs/decisions/027
   /^haproxy_command \S+ show /,
   /^kubernetes_api \$VALUE$/, // without options for curl, it sends a GET
 ]

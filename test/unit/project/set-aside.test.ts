@@ -39,6 +39,7 @@ test('no other script or advice has an mv of data', () => {
 
 test('no other shell function renames data', () => {
   assert.deepEqual(filesWith(/\b(mv|rename_data) /, /\.sh$/), [
+    'runbooks/etcd/clients/users.sh', // a cache in /run
     'runbooks/etcd/install/install.sh', // binaries
     'runbooks/etcd/service/replace-data.sh',
     'runbooks/tasks/09-restore/deleted-database.sh', // the copy of an open database

@@ -112,9 +112,7 @@ test('no name of a user hides that user or the roles of another user, or causes 
   const { output, gets } = await read('root')
   const spec = cluster('/tmp')
   spec.etcd.metricsPort = 2381
-  const found = await readUsersAndRoles(
-    await memberWith(spec, { output }),
-  )
+  const found = await readUsersAndRoles(await memberWith(spec, { output }))
   assert.deepEqual([[...found.users.keys()], found.users.get('root')], [users, ['team']])
   assert.deepEqual([gets, found.logins.size], [1, 0])
 })
