@@ -174,6 +174,10 @@ export const ROWS: Row[] = [
       '[Five commands](../../docs/production.md#set-up) lead from an empty directory to production, with nightly jobs that reach a person',
       'init, all, 20-jobs',
     ],
+    15: [
+      'Each [everyday task](../../docs/everyday.md) works as it is written, and prints what the page shows',
+      'docs',
+    ],
   }),
 ]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Runs the commands of “By hand” in docs/restore.md. The tests build on one another, so each test is a further use.
+# Runs the commands of “By hand” in docs/restore-rare.md. The tests build on one another, so each test is a further use.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -21,7 +21,7 @@ setup() {
 }
 
 restore() { runbook 09-restore --confirm-cluster "$LAB" "$@"; }
-step() { page_commands docs/restore.md 'By hand' "$1"; }
+step() { page_commands docs/restore-rare.md 'By hand' "$1"; }
 
 # Fails after the old data is renamed, and before a member has started.
 failed_restore() {

@@ -2,7 +2,7 @@
 # A cluster with Patroni on two members is adopted, reaches the production setup, and is restored. The tests build on one another.
 # Debian 12's Patroni has Requires=etcd.service, the namespace /pg/, a password, and a certificate of the old CA.
 # Its directory belongs to postgres. The count of steps leaves out the repairs of this old setup.
-# The operator follows the pages, and lists Patroni's nodes. A client writes rows all the time.
+# The operator follows “Take over the etcd of Patroni” in docs/patroni.md. A client writes rows all the time.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -12,6 +12,8 @@ load cluster/cluster.bash
 load clients/folder-writers.bash
 load clients/default-client.bash
 load clients/patroni.bash
+load cluster/replay.bash
+load cluster/sections.bash
 load cluster/production.bash
 load cluster/ways-in.bash
 load clients/patroni-on-members.bash
@@ -24,6 +26,11 @@ teardown() {
   note_failure
   [ -n "${BATS_TEST_COMPLETED-}" ] || on_nodes journalctl -t patroni -n 5 --no-pager
 }
+
+TAKE_OVER='Take over the etcd of Patroni'
+step() { recorded guide docs/patroni.md "$TAKE_OVER" "$1"; }
+# For create_repositories.
+upgrade_step() { step 6; }
 
 # counted WHAT COMMAND…: one command or one edit of the operator
 counted() { echo "$1" >>"$BATS_FILE_TMPDIR/steps" && "${@:2}"; }
@@ -57,9 +64,9 @@ is_healthy() {
 }
 
 @test 'H9: the adoption is refused until the unit of Patroni no longer requires etcd' {
-  counted '17-adopt.ts --from' read_cluster
+  counted '17-adopt.ts --from' recorded read_cluster
   list_patroni() {
-    ONLY_YAML=yes page_commands docs/coming-from.md 'Adopt a cluster' 2 | sed "s,/service/,/pg/,; s/10\.0\.0\./$NET./g" >>"$INVENTORY"
+    ONLY_YAML=yes page_commands docs/patroni.md "$TAKE_OVER" 3 | sed "s,/service/,/pg/,; s/10\.0\.0\./$NET./g" >>"$INVENTORY"
   }
   counted 'edit: list Patroni under access' list_patroni
   before=$(pids)
@@ -71,7 +78,7 @@ is_healthy() {
   as_printed follow 'ssh .* daemon-reload'
   [ "$(pids)" = "$before" ]
 
-  guide docs/coming-from.md 'Adopt a cluster' 3
+  step 4
   primary_is_undisturbed
 }
 
@@ -81,23 +88,25 @@ is_healthy() {
   [[ $(find_clients 12 3) == *'"patroni"'* ]]
 
   counted 'edit: delete the block pki' delete_pki_block
-  run -5 answered 12-rotate-certificates --ca --finish
-  [[ $output == *'other than root can change /etc/patroni'* && ! -e pki/main/client-ca.crt ]]
-  on_nodes chown root /etc/patroni
   run -10 answered 12-rotate-certificates --ca --finish --dry-run
   [[ $output == *'Create a new client CA'*'Deliver the files of pg'* && ! -e pki/main/client-ca.crt ]]
-  guide docs/coming-from.md "$GUIDE" 2
+  step 5
   on_nodes cmp /etc/patroni/etcd/ca.crt - <pki/main/client-ca.crt
   old_ca_is_gone
   primary_is_undisturbed
 }
 
-@test 'H9: docs/production.md switches authentication on, and the whole way has at most 12 commands and edits' {
+@test 'H9: the runs have printed what the steps show' {
+  in_lab() { sed s,/service/,/pg/,g; }
+  shows_transcript docs/patroni.md "$TAKE_OVER"
+}
+
+@test 'H9: the last steps switch authentication on, and the whole way has at most 12 commands and edits' {
   add_keys() { add_production_keys && edit '/^    loadBalancers:/,/^    virtualAddress:/d'; }
   counted 'edit: add the keys for production' add_keys
   counted 'edit: authorized_keys on the SFTP server' create_repositories
-  upgrade_step 3 || [ $? = 5 ]
-  upgrade_step 4
+  step 7 || [ $? = 5 ]
+  step 8
   finish_set_up
   sed 's/^/# /' "$BATS_FILE_TMPDIR/steps" >&3
   [ "$(wc -l <"$BATS_FILE_TMPDIR/steps")" -le 12 ]

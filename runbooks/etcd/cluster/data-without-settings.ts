@@ -77,7 +77,7 @@ export const dataWithoutSettings = async (member: Member): Promise<Problem | und
     because,
     state: 'it was neither changed nor started',
     next: ifInUse || [
-      'if the machine was rebuilt, see “Rebuilt machines” in docs/restore.md.',
+      'if the machine was rebuilt, see “Rebuilt machines” in docs/restore-rare.md.',
       'If you need the data of another cluster, start its etcd and run etcdctl snapshot save. Otherwise rename it.',
       renameByHand([member], { suffix: 'old' }),
     ],

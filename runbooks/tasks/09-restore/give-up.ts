@@ -190,7 +190,7 @@ async function cannotGiveUp(members: Host[], { newCluster, again }: RestoreMarke
     return refused(`The restore cannot be given up without ${missing.join(', ')}`, {
       because: 'a member that keeps its marker file would resume the restore later',
       next: [
-        'if a machine is gone for good, follow docs/restore.md, “By hand”. Otherwise make it reachable, then:',
+        'if a machine is gone for good, follow docs/restore-rare.md, “By hand”. Otherwise make it reachable, then:',
         resumeCommand({ again }, '--give-up'),
       ],
     })

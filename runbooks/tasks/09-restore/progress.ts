@@ -24,7 +24,7 @@ export const restoreMarkerOf = (member: Member): RestoreMarker | undefined => {
 /** Whether --set-up installs etcd on this member. A member is also empty between the two renames of an interrupted restore. */
 export const needsSetUp = (member: Member): boolean => isEmpty(member) && !restoreMarkerOf(member)
 
-/** “By hand” in docs/restore.md gives the marker file this name. */
+/** “By hand” in docs/restore-rare.md gives the marker file this name. */
 const gaveUpByHand = (host: Host, { timestamp }: Marker) =>
   host.file(`${dataDirectory(host.cluster, host)}.given-up-${timestamp}.marker`)
 
@@ -35,7 +35,7 @@ export const interruptedRestore = async (cluster: Cluster): Promise<RestoreMarke
   const markers = marked.map(member => restoreMarkerOf(member)!)
   if (markers.some(({ newCluster }) => !isDeepStrictEqual(newCluster, markers[0]!.newCluster)))
     throw refused(`${names(marked)} are in the middle of different restores`, {
-      next: 'follow docs/restore.md, “By hand”',
+      next: 'follow docs/restore-rare.md, “By hand”',
     })
   const gaveUp = markers[0]
     ? await hostsWhere(reachable(members), host => gaveUpByHand(host, markers[0]!))
@@ -43,7 +43,7 @@ export const interruptedRestore = async (cluster: Cluster): Promise<RestoreMarke
   if (gaveUp.length)
     throw refused(`The restore was given up by hand on ${names(gaveUp)}, but not on ${names(marked)}`, {
       because: 'a resumed restore would discard all writes since then',
-      next: `follow docs/restore.md, “By hand”, on ${names(marked)}`,
+      next: `follow docs/restore-rare.md, “By hand”, on ${names(marked)}`,
     })
   return markers.find(({ stage }) => stage === 'giving-up') ?? markers[0]
 }

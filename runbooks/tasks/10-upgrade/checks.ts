@@ -78,7 +78,7 @@ const unsupportedDowngrade = (older: string, newer: string, wanted: string): Pro
       because: 'only etcd 3.6 and later can convert their data to an older format',
       next: [
         `set etcd.version to ${older}. The only rollback is a snapshot from before the upgrade, which discards all later writes.`,
-        'A restore alone keeps the version: see “Restore a snapshot of another etcd version” in docs/restore.md',
+        'A restore alone keeps the version: see “Restore a snapshot of another etcd version” in docs/restore-rare.md',
       ],
     })
   if (minorNumber(wanted) < minorNumber(older) - 1)

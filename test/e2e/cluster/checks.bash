@@ -107,13 +107,13 @@ kill_at() {
 }
 
 # page_commands PAGE HEADING [STEP]: prints the code in this section, or in one of its numbered steps. It fails if there is none.
-# With ONLY_YAML=yes, it prints the blocks of YAML instead.
+# It leaves out the blocks of output, which are marked as text. With ONLY_YAML=yes, it prints the blocks of YAML instead.
 page_commands() {
   awk -v heading="$2" -v step="${3-}" -v wants_yaml="${ONLY_YAML:+1}" '
-    /^ *```/ { code = !code; indent = index($0, "`"); is_yaml = /yaml/; next }
+    /^ *```/ { code = !code; indent = index($0, "`"); is_yaml = /yaml/; is_output = /text/; next }
     !code && /^#+ / { inside = substr($0, length($1) + 2) == heading; at = "" }
     !code && /^[^ ]/ { at = /^[0-9]+\. / ? $1 + 0 : "" }
-    inside && code && is_yaml == wants_yaml + 0 && (step == "" || at == step) { print substr($0, indent) }' "$ROOT/$1" | grep .
+    inside && code && !is_output && is_yaml == wants_yaml + 0 && (step == "" || at == step) { print substr($0, indent) }' "$ROOT/$1" | grep .
 }
 
 # commands_of_step NUMBER: of docs/production.md. It fails if the step has none.

@@ -169,7 +169,7 @@ const FORMER_CIRCLES = [
   'a member that has got another machine, and all members are stopped',
 ]
 
-/** No reachable host shows that the inventory is old. See “Known limits” in docs/restore.md. */
+/** No reachable host shows that the inventory is old. See “Known limits” in docs/restore-rare.md. */
 const KNOWN_LIMIT = 'a machine that was revoked while it was off, and only etcd3 survives'
 
 const PAIRS = Object.entries(CAUSES)
