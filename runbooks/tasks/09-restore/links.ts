@@ -20,7 +20,7 @@ async function cutLink(members: Host[]) {
   return {
     message: `${from.name} and ${to.name} cannot connect to each other`,
     because: `the restored members need port ${to.cluster.etcd.peerPort} to form a cluster`,
-    next: [`open the way to ${to.name}, and back to ${from.name}:`, next],
+    next: [`repair the network between them. Start with ${to.name}:`, next],
   }
 }
 
