@@ -43,7 +43,8 @@ const acts: [id: string, title: string, Act][] = [
 ]
 
 const converge = async (lab: TestLab): Promise<void> => {
-  await mustRun(lab, 'all')
+  // The cases raise the retention of backups, and a lower retention needs the cluster's name.
+  await mustRun(lab, 'all', ['--yes', '--confirm-cluster', lab.name])
   await mustChangeNothing(lab, 'all')
 }
 
