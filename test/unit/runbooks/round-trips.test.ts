@@ -38,7 +38,7 @@ test('a new cluster stays within its round trips', async () => {
   assert.ok(trips.length <= 121, `${trips.length} round trips`)
 })
 
-// The login and the start of the session take nine more, and its end takes one. That makes twelve.
+// The ssh login takes nine more, the start of the session one, and its end one.
 test('a run with nothing to do takes two round trips, and each host gets its lock first', async () => {
   trips.length = 0
   assert.equal(await w.run(all), 0)
