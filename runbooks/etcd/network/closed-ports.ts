@@ -37,7 +37,7 @@ export const closedPorts = async (from: Host, hosts: Host[]): Promise<ClosedPort
   const others = hosts.filter(({ machine }) => machine !== from.machine)
   if (!others.length) return []
   const targets = others.flatMap(socketsOf).map(socket => socket.join('/'))
-  const answers = linesOf(await from.output(sh`probe_ports ${targets}`))
+  const answers = linesOf(await from.output(sh`probe_ports ${targets} || read_failed probe_ports`))
   const found = await onAll(others, async to => {
     const ports: number[] = []
     for (const [address, port] of socketsOf(to)) {
