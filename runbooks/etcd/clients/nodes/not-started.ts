@@ -26,7 +26,7 @@ const isConnected = async ({ cluster: { etcd, haproxy }, output }: Host) => {
 /** A warning for a client without keys, and a refusal for any other. `how` starts the client. */
 export const notRunning = async (node: Host, folder: ClientFolder, message: string, how: string) =>
   (await isUnused(node.cluster, folder))
-    ? warning(message, { next: [`${how}. Then check the result:`, runbookCommand('status')] })
+    ? warning(message, { next: [`${how}. Then let a run verify it:`, runbookCommand('all')] })
     : refused(message, { next: `${how}. Then run the same command again` })
 
 /** @throws Problem exit 5 if the client may run: a slip in the inventory must not change a working node */

@@ -27,6 +27,7 @@ describe('Clients that are not installed on a new cluster', async () => {
     assert.deepEqual([node().files.get(KEY)!.owner, node().files.get(KEY)!.mode], ['root', '0600'])
     assert.match(printed, /has no Unix account billing.*Run this before you start the client/)
     assert.match(printed, /kube-apiserver does not run on.*pki\/demo\/access\/k8s\/kubespray\.yml/)
+    assert.match(printed, /Then let a run verify it:[^}]*\ball\b/)
   })
 
   test('are no drift, and only a warning in status', async () => {
