@@ -4,7 +4,7 @@ getent passwd etcd
 stat -c '%n %F %a %U %G %s %Y' /opt/etcd/*/* /opt/etcd/bin/* /etc/etcd /etc/etcd/etcd.yaml /etc/etcd/ssl/* \
   /etc/etcd/ssl/*/* /var/lib/etcd /var/lib/etcd/* /var/backups/etcd/* /etc/profile.d/etcd.sh
 sha256sum /etc/hosts /etc/etcd/etcd.yaml /etc/etcd/ssl/*.crt /etc/etcd/ssl/*/* /etc/systemd/system/etcd* \
-  /etc/profile.d/etcd.sh /opt/etcd/bin/etcdctls /opt/etcd/libexec/etcd-backup
+  /etc/profile.d/etcd.sh /opt/etcd/bin/etcdctls /opt/etcd/libexec/etcd-backup /opt/etcd/libexec/etcd-backup-metrics
 cat /etc/etcd/ssl/*/tls.crt
 systemctl show etcd.service etcd-backup.service etcd-backup.timer -p Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload
 ss -Hltn

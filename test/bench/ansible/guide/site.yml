@@ -148,8 +148,9 @@
     - name: Create the directories
       ansible.builtin.shell: mkdir -p /opt/etcd/libexec /var/backups/etcd/{{ cluster }} && chmod 700 /var/backups/etcd/{{ cluster }}
 
-    - name: Copy the program
-      ansible.builtin.copy: { src: '{{ own }}/opt/etcd/libexec/etcd-backup', dest: /opt/etcd/libexec/, mode: '0700' }
+    - name: Copy the programs
+      ansible.builtin.copy: { src: '{{ own }}/opt/etcd/libexec/{{ item }}', dest: /opt/etcd/libexec/, mode: '0700' }
+      loop: [etcd-backup, etcd-backup-metrics]
 
     - name: Copy its units
       ansible.builtin.copy: { src: '{{ own }}/etc/systemd/system/{{ item }}', dest: /etc/systemd/system/, mode: '0644' }
