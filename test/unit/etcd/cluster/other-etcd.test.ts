@@ -25,13 +25,10 @@ const foundWith = (files: Record<string, string>) => {
     mkdirSync(dirname(root + path), { recursive: true })
     writeFileSync(root + path, moved(text))
   }
-  const output = execFileSync(
-    'dash',
-    ['-c', moved(`ulimit -t 5\n${shellFunctions()}\nfind_etcd_data /var/lib/etcd`)],
-    {
-      encoding: 'utf8',
-    },
-  )
+  // An argument can have only 128 KiB.
+  const script = `${temporaryFolder()}/search.sh`
+  writeFileSync(script, moved(`ulimit -t 5\n${shellFunctions()}\nfind_etcd_data /var/lib/etcd`))
+  const output = execFileSync('dash', [script], { encoding: 'utf8' })
   return parseOtherEtcd(output.replaceAll(root, ''))
 }
 const DATA = { '/srv/data/member/snap/db': '' }
