@@ -1,6 +1,7 @@
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { validUrls } from '../../../lib/steps/answers.ts'
 import { type Loss, protection } from '../../../lib/steps/losses.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 import { compacts, keepsLessHistory, lostHistory } from '../cluster/compaction.ts'
 import { isOutsider } from '../cluster/identity.ts'
 import { hostIn } from '../cluster/member-list.ts'
@@ -15,7 +16,8 @@ import {
 import { flagsOf } from '../config/formats.ts'
 import { STYLES } from '../config/styles.ts'
 import { decisionOn, METRICS } from '../inventory/protections.ts'
-import { isRotating } from '../pki/ca-lifecycle.ts'
+import { isExternalCa } from '../pki/ca.ts'
+import { managedCas } from '../pki/ca-lifecycle.ts'
 
 // The settings of a member that protect it, and that the inventory lacks. They stay in its file until 04-cluster
 // gets the cluster's name. So an old inventory does not block a start, a restore or a higher quota.
@@ -74,7 +76,9 @@ function peerNamesInUse(member: Member): Settings {
   const getsNewData = !member.hasData || member.operationMarker !== undefined
   const peers = settingsOf(serving(cluster).filter(other => other !== member && !isOutsider(other)))
   if (getsNewData && peers.length) return peerNamesOf(member, peers)
-  if (!cluster.pki.guardPeers || !isRotating(cluster, 'peer')) return {}
+  // A restore also works if the CA in the PKI directory is missing or damaged.
+  const hasOneCa = isExternalCa(cluster, 'peer') || attempt(() => managedCas(cluster, 'peer').length) === 1
+  if (!cluster.pki.guardPeers || hasOneCa) return {}
   const own = managedSettings(member)
   // A restore has no serving member, and a member may have lost its settings.
   return peerNamesOf(member, own ? [own] : guarded)

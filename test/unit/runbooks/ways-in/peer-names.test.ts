@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { CA_KINDS } from '../../../../runbooks/etcd/pki/ca.ts'
@@ -58,15 +58,21 @@ test('during a rotation, the successor of a dead member requires that name, unti
   assert.deepEqual(required(), OPEN)
 })
 
-test('during a rotation, a restore gives that name to a member that has lost its settings', async () => {
-  const { world, run, startRotation, required } = await sharingCa()
-  await world.backUp()
-  await startRotation()
-  for (const last of [11, 12, 13]) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
-  world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
-  await run('09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo')
-  assert.deepEqual(required(), GUARDED)
-})
+for (const [state, damage] of Object.entries({
+  'is being replaced': () => {},
+  'is missing': (file: string) => rmSync(dirname(file), { recursive: true }),
+  'is damaged': (file: string) => writeFileSync(file, 'no certificate'),
+}))
+  test(`a restore gives that name to a member that has lost its settings, if the peer CA ${state}`, async () => {
+    const { world, run, startRotation, required } = await sharingCa()
+    await world.backUp()
+    await startRotation()
+    damage(join(world.folder, 'pki/demo/peer-ca.crt'))
+    for (const last of [11, 12, 13]) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
+    world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
+    await run('09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo')
+    assert.deepEqual(required(), GUARDED)
+  })
 
 test('a replaced member requires that name while it trusts a CA that has left the inventory', async () => {
   const { site, world, old, run, required } = await sharingCa()
