@@ -11,8 +11,8 @@ export const operator = (): string => `${userInfo().username}@${hostname()}`
 /** Seconds to wait for another run, and for the last command of a killed run. */
 type Timeouts = { run: number; orphan: number }
 
-/** Seconds for another run to release the locks that it took at the same moment. */
-const RACE_TIMEOUT = 2
+/** Seconds for another run to release the locks that it took at the same moment. A host first ends that run's reads, which wait for a frozen member. */
+const RACE_TIMEOUT = 15
 
 const withAge = (holder: string): string =>
   holder.replace(/\d{4}-[\d-]+T([\d:]{8})\S*Z/, (since, time) => {
