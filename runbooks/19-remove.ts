@@ -1,5 +1,4 @@
-import { basename, dirname, relative } from 'node:path'
-import { firstFailure, listOption, notice, refused, runbookCommand, warning } from '../lib/errors/problem.ts'
+import { firstFailure, listOption, refused, runbookCommand, warning } from '../lib/errors/problem.ts'
 import { MANAGED } from '../lib/resources/files.ts'
 import { onHost } from '../lib/ssh/arguments.ts'
 import { compare } from '../lib/steps/ensure.ts'
@@ -8,16 +7,7 @@ import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { listed, names } from '../lib/util/text.ts'
 import { parentDirectory } from './03-datadir.ts'
-import {
-  type Backup,
-  describeContent,
-  localBackups,
-  memberBackups,
-  pickLatest,
-  revisionOf,
-  utcMinute,
-} from './etcd/backup/catalog.ts'
-import type { Manifest } from './etcd/backup/manifest.ts'
+import { revisionOf } from './etcd/backup/catalog.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { backUpAndFetch } from './etcd/backup/save.ts'
 import { backupTimeout, runService } from './etcd/backup/service.ts'
@@ -25,8 +15,8 @@ import { connectedClients } from './etcd/clients/endpoints.ts'
 import { giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { ofAnotherCluster } from './etcd/cluster/identity.ts'
-import { type Marker, markerOf, timestampFor, timestampOf, writeJson } from './etcd/cluster/marker.ts'
-import { hasBackupDirectory, unmountedBackups } from './etcd/cluster/mounts.ts'
+import { type Marker, markerOf, timestampFor, writeJson } from './etcd/cluster/marker.ts'
+import { unmountedBackups } from './etcd/cluster/mounts.ts'
 import { hasQuorum } from './etcd/cluster/quorum.ts'
 import { inspect, inspectMembers, leader, type Member } from './etcd/cluster/state.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
@@ -43,8 +33,9 @@ import { dataPaths, stopMember } from './etcd/service/replace-data.ts'
 import { confirmSetAside, setAside } from './etcd/service/set-aside.ts'
 import { harmOfStop } from './etcd/service/stop-harm.ts'
 import { notGone, notThisMember } from './tasks/19-remove/checks.ts'
-import { noManagedFiles, ownDirectories, pathsIn } from './tasks/19-remove/files.ts'
+import { noManagedFiles, ownDirectories } from './tasks/19-remove/files.ts'
 import { noManagedPackages, stoppedServices } from './tasks/19-remove/services.ts'
+import { lastBackup, showWhatStays } from './tasks/19-remove/what-stays.ts'
 
 type RemoveRun = Run<'without' | 'skip-backup'>
 
@@ -172,11 +163,6 @@ async function newestMember(cluster: Cluster): Promise<Member | undefined> {
   const running = state.members.filter(member => member.isActive)
   const revisions = await onAll(running, revisionOf)
   return leader(state) ?? running[revisions.indexOf(Math.max(...revisions))]
-}
-
-async function lastBackup(cluster: Cluster, onMembers: Backup[] = []) {
-  const fetched = localBackups(cluster).map(manifest => ({ manifest }))
-  return pickLatest(await inspect(cluster), [...fetched, ...onMembers])?.manifest
 }
 
 async function cannotBackUp({ cluster, options }: RemoveRun) {
@@ -308,52 +294,4 @@ async function removeUser({ cluster, change, report }: RemoveRun, machines: Host
     )
   }
   await change('Remove the etcd system user', await hostsWhere(machines, hasUnusedUser), remove)
-}
-
-/** Earlier restores also leave data next to the data directory. */
-async function keptOn(member: Host) {
-  const backups = paths.backupDirectory(member.cluster)
-  const data = await Promise.all(
-    dataPaths(member).map(path => pathsIn(member, dirname(path), `${basename(path)}.*`)),
-  )
-  const rows = data.flat().map(path => [member.name, 'data', path])
-  return (await hasBackupDirectory(member)) ? [...rows, [member.name, 'backups', backups]] : rows
-}
-
-async function showWhatStays({ cluster, hosts, members, options, table, report }: RemoveRun) {
-  const rows = (await onAll(reachable(members), keptOn)).flat()
-  if (localBackups(cluster).length) rows.push(['here', 'backups', relative('.', cluster.backup.fetchTo)])
-  if (rows.length) table({ columns: ['host', 'keeps', 'path'], rows })
-
-  const having = (path: string) => hostsWhere(reachable(members), member => member.file(path))
-  const blocked = await having(paths.removedClusterDropIn)
-  const gone = hosts.filter(host => host.unreachable)
-  const backup = await lastBackup(cluster, await memberBackups(cluster))
-  const replaced = [paths.unitFile, paths.configFile, paths.environmentFile, paths.profileFile]
-  const adopt = [blocked, ...(await Promise.all(replaced.map(having)))].flat().length > 0 && '--adopt'
-  const removals = rows.flatMap(([, , path]) => path!.split('.removed-')[1] ?? [])
-  const isOlderThanData = ({ at }: Manifest) =>
-    options.own.has('skip-backup') || removals.some(timestamp => timestampOf(new Date(at)) < timestamp)
-  await report(
-    gone.length > 0 &&
-      warning(`Nothing was removed from ${names(gone)}`, {
-        next: ['if a machine comes back, run:', runbookCommand('19-remove', '--skip-backup')],
-      }),
-    blocked.length > 0 &&
-      notice(`The previous ${paths.UNIT} is back on ${names(blocked)}. This file keeps it from starting without data:
-${paths.removedClusterDropIn}`),
-    backup &&
-      notice(`The last backup is from ${utcMinute(backup.at)}: ${describeContent(backup)}.`, {
-        next: [
-          `To bring the cluster back, keep the inventory and the CAs.${gone.length ? ` Give ${names(gone)} a new machine.` : ''} Then run:`,
-          runbookCommand('09-restore', '--snapshot', backup.file, '--set-up', adopt),
-          runbookCommand('all', adopt),
-        ],
-      }),
-    backup &&
-      isOlderThanData(backup) &&
-      warning('That backup is from before the removal, so these commands lose all later writes', {
-        next: 'to use the renamed data instead, see “Bring it back” in docs/hosts.md',
-      }),
-  )
 }

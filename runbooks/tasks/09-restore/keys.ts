@@ -1,21 +1,14 @@
-import { type Advice, runbookCommand } from '../../../lib/errors/advice.ts'
-import { failed, NO_CHANGE, notice, Problem, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import type { Advice } from '../../../lib/errors/advice.ts'
+import { failed, NO_CHANGE, notice, Problem, warning } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import { recheck } from '../../../lib/steps/wait.ts'
-import { bytes, count, linesOf } from '../../../lib/util/text.ts'
+import { count } from '../../../lib/util/text.ts'
 import { describeOrigin, LIST_BACKUPS, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
 import { PROGRAMS } from '../../etcd/clients/programs/index.ts'
-import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { keysPerPage, MAX_REQUEST, slowCount } from '../../etcd/cluster/large-reads.ts'
-import { clientUrl } from '../../etcd/cluster/member-list.ts'
-import { currentQuota, fitsQuota, raiseQuota } from '../../etcd/cluster/quota.ts'
-import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
-import { refusesWrites } from '../../etcd/cluster/writes.ts'
-import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
-import { supports } from '../../etcd/inventory/releases.ts'
+import { type ClusterState, inspect } from '../../etcd/cluster/state.ts'
 import {
   createWorkspace,
   removeScratchEtcd,
@@ -30,20 +23,12 @@ import {
   listKeys,
   literalStart,
   missingRevision,
-  noMemberServes,
   onlyFull,
   onlyInHistory,
   searchHistory,
 } from './history.ts'
 import { namedDatabase, prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
-
-/** etcd's default for max-txn-ops. */
-const MAX_OPERATIONS = 128
-/** Bytes that the database needs for a key, besides its name and its value. */
-const KEY_OVERHEAD = 64
-
-/** Bytes that etcdctl sends at most before 3.6 (defaultMaxCallSendMsgSize in clientv3). */
-const MAX_SENT = 2 * 1024 ** 2
+import { cannotWrite, endpointFor, under, writeKeys } from './write-keys.ts'
 
 /** Where the keys come from. `again` restores the same keys, and `next` leads to other sources. */
 type Origin = { name: string; revision?: number; size: number; again: Advice; next: Advice }
@@ -159,11 +144,8 @@ async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Or
 
   await showDifference(run, origin, difference)
   if (!deleted.total) await run.report(warning(`There is no deleted key to restore in ${name}`, { next }))
-  await writeKeys(run, scratch, origin, difference)
+  await writeKeys(run, scratch, origin.again, difference)
 }
-
-const under = ([first, ...others]: string[]) =>
-  first ? ` under ${others.length ? `${others.length + 1} prefixes` : first}` : ''
 
 async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision, size }: Origin) {
   const { cluster, options, change, report } = run
@@ -234,43 +216,6 @@ async function showDifference(run: RestoreRun, { name }: Origin, difference: Dif
   )
 }
 
-async function writeKeys(
-  run: RestoreRun,
-  scratch: Workspace,
-  { again }: Origin,
-  { deleted, changed, size }: Difference,
-) {
-  const { cluster, options, check, change, agree, agreeByName } = run
-  const { host, directory } = scratch
-  const overwritten = options.own.has('only-deleted') ? 0 : changed.total
-  const total = deleted.total + overwritten
-  if (!total) return
-  const tooLarge = async () => noRoom(await inspect(cluster), size + total * KEY_OVERHEAD)
-  await check('Check that the keys fit the quota and the disks', tooLarge())
-
-  const effect = overwritten
-    ? `${count(overwritten, 'changed key')} will lose the current value`
-    : 'No key is overwritten'
-  const ask = overwritten || options.confirmCluster ? agreeByName : agree
-  await ask(`${effect}. Restore ${count(total, 'key')}${under(prefixesOf(options))}?`)
-
-  const onFailure = { state: 'some keys may be restored', next: ['restore the other keys:', again] }
-  await change(
-    `Restore ${count(total, 'key')}`,
-    [host],
-    async () => {
-      await recheck(cluster, tooLarge)
-      const { url } = await endpointFor(scratch)
-      await host.change({
-        ...dataTimeout(cluster),
-        ...onFailure,
-      })`for_each_batch ${directory} etcdctl --endpoints=${url} txn`
-    },
-    dataTimeout(cluster),
-  )
-  if (!options.dryRun) await check('Check that all keys were written', unwrittenKeys(scratch, total, again))
-}
-
 const describe = ({ manifest, path }: Source) =>
   manifest ? `${manifest.file}, ${describeOrigin(manifest)}` : path
 
@@ -281,19 +226,6 @@ export function keyRange(prefix: string): string[] {
   const start = Buffer.from(prefix)
   const end = Buffer.from(start.with(-1, start.at(-1)! + 1))
   return [start, end].map(key => `"${key.toString('hex').replace(/../g, '\\x$&')}"`)
-}
-
-/** A serving member with its limits. The member that has the backup may be stopped. */
-async function endpointFor({ host }: Workspace) {
-  const state = await inspect(host.cluster)
-  await stopIf(cannotWrite(state))
-  const member = serving(state).find(({ name }) => name === host.name) ?? serving(state)[0]!
-  return {
-    member,
-    url: clientUrl(member),
-    operations: Number(member.settings?.['max-txn-ops'] ?? MAX_OPERATIONS),
-    requestBytes: Number(member.settings?.['max-request-bytes'] ?? MAX_REQUEST),
-  }
 }
 
 /** Advice that names the newest earlier backup with other content. */
@@ -313,55 +245,4 @@ async function earlierBackup(run: RestoreRun, { member, manifest, modified }: So
     `if keys are missing, try the earlier backup of ${utcMinute(earlier.at)}:`,
     restoreCommand(run, ['--snapshot', earlier.file]),
   ]
-}
-
-const cannotWrite = (state: ClusterState) => noMemberServes(state) || refusesWrites(state)
-
-function noRoom(state: ClusterState, size: number) {
-  const members = serving(state)
-  // New keys fill free pages first, but the quota applies to the whole file.
-  const afterwards = Math.max(0, ...members.flatMap(({ status }) => [status!.size, status!.used + size]))
-  const quota = Math.min(...members.map(currentQuota))
-  if (fitsQuota(afterwards, quota)) return members.map(member => tooLittleSpace(member, size, 'the restore'))
-  return refused(
-    `The keys are too large for the quota: the database would use ${bytes(afterwards)} of ${bytes(quota)}`,
-    {
-      because: 'one member at its quota stops all writes (NOSPACE)',
-      next: [`${raiseQuota(afterwards)}, and apply it:`, runbookCommand('all'), 'then restore the keys'],
-    },
-  )
-}
-
-async function unwrittenKeys(scratch: Workspace, planned: number, again: Advice) {
-  const [conflicts, oversized] = await Promise.all([
-    listKeys(scratch, 'conflicts'),
-    listKeys(scratch, 'oversized'),
-  ])
-  const state = `restored ${planned - conflicts.total - oversized.total} of ${count(planned, 'key')}`
-  if (conflicts.total)
-    return failed(`Skipped ${count(conflicts.total, 'key')} that clients changed after the comparison`, {
-      output: conflicts.keys.join('\n'),
-      state,
-      next: ['to overwrite those changes too, stop the clients and run:', again],
-    })
-  if (!oversized.total) return
-  const { host, directory } = scratch
-  const { requestBytes } = await endpointFor(scratch)
-  const sizes = linesOf(await host.text(`${directory}/request-bytes`)).map(Number)
-  const needed = Math.max(requestBytes, ...sizes)
-  const canSend = Math.max(...sizes) < MAX_SENT || supports(host.cluster.etcd.version, 'largeRequests')
-  return failed(`Skipped ${count(oversized.total, 'key')} above the request limit`, {
-    output: oversized.keys.join('\n'),
-    because:
-      'a transaction has the value, and the name of the key twice. Before etcd 3.6, etcdctl sends at most 2 MiB',
-    state,
-    next: canSend
-      ? [
-          `set max-request-bytes: ${needed + 65536} or more under etcd.config, and apply it:`,
-          runbookCommand('all'),
-          'then restore the other keys:',
-          again,
-        ]
-      : 'their clients must write these keys again. Only etcd 3.6 or later can restore all of them',
-  })
 }
