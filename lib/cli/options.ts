@@ -75,7 +75,7 @@ export const unsupportedOptions = (runbook: OptionSpec): Partial<Record<Common, 
     const others = Object.keys(COMMON)
       .map(nameOf)
       .filter(name => !taken.includes(name))
-    return Object.fromEntries(others.map(name => [name, 'it only writes local files']))
+    return Object.fromEntries(others.map(name => [name, 'it changes only this machine']))
   }
   const changesNothing = 'it changes no host'
   const reasons: Partial<Record<Common, string>> = {
