@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { notice, refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { atVeryEnd } from '../../../lib/steps/last-step.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { listedFew } from '../../../lib/util/text.ts'
@@ -84,7 +85,7 @@ async function endEarlierWatches(run: Run, member: Host) {
   await endWatches(run)
 }
 
-function failAtEnd({ atEnd }: Run) {
+function failAtEnd(run: Run) {
   const refusal = refused('Authentication stays off, because a client has already written keys', {
     state: 'the new cluster serves, and every certificate has full access',
     next: [
@@ -92,6 +93,5 @@ function failAtEnd({ atEnd }: Run) {
       runbookCommand('13-client-access'),
     ],
   })
-  // The second call puts this behind all other last steps.
-  atEnd(() => atEnd(() => stopIf(refusal)))
+  atVeryEnd(run, () => stopIf(refusal))
 }

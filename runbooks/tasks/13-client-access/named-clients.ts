@@ -4,6 +4,7 @@ import type { Options } from '../../../lib/cli/options.ts'
 import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
 import { listOption, refused, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { replaceFile } from '../../../lib/resources/local-files.ts'
+import { atVeryEnd } from '../../../lib/steps/last-step.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import {
   type ClientFolder,
@@ -86,11 +87,8 @@ export function resumeWithoutNames(run: NamingRun, written: string[] = []) {
 }
 
 /** These clients get no newer credentials than those of an unfinished run, which may be the ones that have leaked. */
-export function failAfterEarlierChange(
-  { atEnd, options, resumeWith }: NamingRun,
-  option: Naming,
-  folders: ClientFolder[],
-) {
+export function failAfterEarlierChange(run: NamingRun, option: Naming, folders: ClientFolder[]) {
+  const { options, resumeWith } = run
   if (!folders.length) return
   const problem = refused(
     `An earlier change of ${describeFolders(folders)} was not finished, so this run only finishes it`,
@@ -108,8 +106,7 @@ export function failAfterEarlierChange(
     resumeWith([])
     throw problem
   }
-  // The second call puts this behind all other last steps.
-  atEnd(() => atEnd(fail))
+  atVeryEnd(run, fail)
 }
 
 /** --handed-out: the replaced certificates of these clients no longer count as in use. */

@@ -1,5 +1,6 @@
 import { failed, notice, Problem, refused, stopIf, unlessInterrupted } from '../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
+import { atVeryEnd } from '../../../lib/steps/last-step.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listedFew } from '../../../lib/util/text.ts'
 import clientAccess from '../../13-client-access.ts'
@@ -12,7 +13,7 @@ import { ofFormerMembers, revokeFormerMembers } from '../../etcd/service/revoke.
 
 /** Also finishes a revocation. A client that cannot get its certificate fails the run at its end, after the copy of pki/. */
 export async function applyAccess(run: Run) {
-  const { cluster, options, include, report, atEnd } = run
+  const { cluster, options, include, report } = run
   const isUnfinished = ({ kind }: Problem) => kind === 'removed-client' || kind === 'open-watches'
   if (!cluster.access && !(await unownedCredentials(cluster)).some(isUnfinished)) return
   const clients = clientNames(cluster)
@@ -24,8 +25,7 @@ export async function applyAccess(run: Run) {
   if (!problem) return include(clientAccess)
   const state = 'all.ts applies the rest of the inventory'
   const unprepared = new Problem(problem.exit, problem.message, { ...problem.details, state })
-  // The second call puts this behind all other last steps.
-  atEnd(() => atEnd(() => stopIf(unprepared)))
+  atVeryEnd(run, () => stopIf(unprepared))
 }
 
 /** A member that has left is for 11-members: its certificates show that its machine must still be stopped. */

@@ -10,6 +10,7 @@ import {
 } from '../../../../lib/errors/problem.ts'
 import { showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
+import { atVeryEnd } from '../../../../lib/steps/last-step.ts'
 import { KEPT_CHANGE } from '../../../../lib/steps/rollback.ts'
 import { KEPT, type Service } from '../../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
@@ -247,7 +248,7 @@ async function reportUndelivered({ cluster, report }: Run) {
 
 /** Only for credentials.ts. A problem ends at most the delivery of its client, and fails the run after all other work. */
 export async function deliver(run: Run, folders: ClientFolder[], options: Options = {}): Promise<void> {
-  const { cluster, atEnd } = run
+  const { cluster } = run
   const known = results.getOrInsert(cluster.facts, new Map())
   // With nothing to do, all nodes share their round trips.
   const hasWork = (await readNodes(cluster, folders)).some(isOutdated)
@@ -258,6 +259,5 @@ export async function deliver(run: Run, folders: ClientFolder[], options: Option
     const result = await deliverInPasses(run, folder, options, revoked)
     known.set(folder.user, { ...result, failures: [...(before?.failures ?? []), ...result.failures] })
   }
-  // The second call puts this behind all other last steps.
-  atEnd(() => atEnd(reportUndelivered))
+  atVeryEnd(run, reportUndelivered)
 }
