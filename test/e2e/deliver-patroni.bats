@@ -79,14 +79,14 @@ patroni_pids() { on_nodes systemctl show -p MainPID --value patroni@17-main; }
   survives_switchover
 }
 
-@test 'after a kill during a new password, status names the pause, and the same command ends it' {
+@test 'after a kill during a new password, status names the pause, and its advice ends it' {
   change_password() {
     begin 13-client-access --new-password pg --yes
     eventually 300 happened '"phase":"end".*"step":"Deliver the files' 2
     kill_run
     run -1 runbook status
     [[ $output == *'is out of date'*'A run has paused Patroni'* ]]
-    runbook 13-client-access --new-password pg --yes --wait 5m
+    runbook 13-client-access --yes --wait 5m
   }
   undisturbed change_password
   on_nodes grep -qF "$(<"$FOLDER/password")" "$SETTINGS.yml" "$SETTINGS.vip"
