@@ -102,12 +102,20 @@ export const nameIn = (pem: string): string => nameOf(readableCertificates(pem)[
 export const hasSameKey = ({ publicKey: a }: X509Certificate, { publicKey: b }: X509Certificate): boolean =>
   a.asymmetricKeyType === b.asymmetricKeyType && a.equals(b)
 
+// A run asks this several times for each client, and `parsed` returns the same objects.
+const signatures = new WeakMap<X509Certificate, WeakMap<X509Certificate, boolean | undefined>>()
+const isSignedBy = (certificate: X509Certificate, ca: X509Certificate) =>
+  signatures
+    .getOrInsertComputed(certificate, () => new WeakMap())
+    .getOrInsertComputed(ca, () =>
+      attempt(() => certificate.checkIssued(ca) && certificate.verify(ca.publicKey)),
+    )
+
 /** The CA that signed a certificate. Dates are not checked. */
 export const issuerAmong = (
   certificate: X509Certificate,
   cas: X509Certificate[],
-): X509Certificate | undefined =>
-  cas.find(ca => attempt(() => certificate.checkIssued(ca) && certificate.verify(ca.publicKey)))
+): X509Certificate | undefined => cas.find(ca => isSignedBy(certificate, ca))
 
 /** `10.0.0.11` of `IP:10.0.0.11` */
 export const sanValue = (san: string): string => san.slice(san.indexOf(':') + 1)
