@@ -85,6 +85,7 @@ const unit = () =>
     runUnitTests({
       reports: results,
       maySkip: Boolean(whyNoLab),
+      skipsSlow: part === 'all',
       killAt: part === 'thorough' ? 'all' : undefined,
     }),
   )

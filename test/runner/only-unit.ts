@@ -21,7 +21,7 @@ const paths = asked(HELP, () => {
   return words.length ? words : undefined
 })
 
-if (!paths) console.log('Running all unit tests. This takes about four minutes on two cores.')
+if (!paths) console.log('Running all unit tests. This takes five to ten minutes on two cores.')
 const { passed, failed, output, again, skipped } = await runUnitTests({ paths, maySkip: true })
 if (failed) console.log(`${output}\nagain: ${again}`)
 console.log([...skipLines(skipped), `${passed} passed, ${failed} failed`].join('\n'))

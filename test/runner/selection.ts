@@ -2,8 +2,8 @@ import { didYouMean } from '../../lib/errors/did-you-mean.ts'
 import { usage } from '../../lib/errors/problem.ts'
 
 /** What `npm test -- --help` shows. */
-export const HELP = `npm test                             run types, lint, unit tests and end-to-end tests
-npm test -- unit                     run the unit tests
+export const HELP = `npm test                             run types, lint, and the quick unit and end-to-end tests
+npm test -- unit                     run all unit tests, also the slow tests
 npm test -- e2e                      run the end-to-end tests
 npm test -- e2e/serving.bats         run one file, with its thorough tests
 npm test -- thorough                 run all rows of the unit tests, and all end-to-end tests

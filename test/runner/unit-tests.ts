@@ -4,6 +4,7 @@ import { join, relative, resolve } from 'node:path'
 import { $ } from 'zx'
 import { commandLine } from '../../lib/util/quote.ts'
 import { ROOT } from '../lab/paths.ts'
+import { IS_SLOW } from '../unit/simulation/slow.ts'
 import { fromJunit, type Result, textOf } from './bats.ts'
 import { failedFiles, skipsIn, unitFailures } from './failures.ts'
 
@@ -27,13 +28,20 @@ export const runUnitTests = async ({
   paths = [`${ROOT}test/unit`],
   maySkip = false,
   reports = '',
+  skipsSlow = false,
   killAt = process.env['KILL_AT'],
 } = {}): Promise<Result> => {
   const files = paths.flatMap(testFiles)
   const timeoutSeconds = killAt === 'all' ? 10_800 : 1200
   const folder = mkdtempSync(join(homedir(), 'unit-'))
   // Node needs a tenth of a second to load extra CAs at each start, and no unit test uses the network.
-  const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined, UNIT_CLAIMS: folder, KILL_AT: killAt }
+  const env = {
+    ...process.env,
+    NODE_EXTRA_CA_CERTS: undefined,
+    UNIT_CLAIMS: folder,
+    KILL_AT: killAt,
+    SKIP_SLOW: skipsSlow ? '1' : undefined,
+  }
   const run = $({ cwd: ROOT, nothrow: true, quiet: true, env })
   // One more process than cores, because many tests wait for a shell. Each process takes seconds to load the code.
   const processes = Math.min(availableParallelism() + 1, 6, files.length)
@@ -52,7 +60,9 @@ export const runUnitTests = async ({
   rmSync(folder, { recursive: true })
 
   const skipped = ended.flatMap(({ stdout }) => skipsIn(stdout))
-  const forbidden = [...new Set(skipped)].filter(reason => !maySkip && !OPTIONAL.includes(reason))
+  const forbidden = [...new Set(skipped)].filter(
+    reason => !maySkip && ![IS_SLOW, ...OPTIONAL].includes(reason),
+  )
   const failures = [
     ...ended.flatMap(({ failures }) => failures),
     ...forbidden.map(reason => `npm test must not skip a test that ${reason}. See test/lab/bootstrap.sh.`),

@@ -5,6 +5,7 @@ import { dirname, join, resolve } from 'node:path'
 import { test } from 'node:test'
 import { ROOT } from '../../lab/paths.ts'
 import { needs } from '../simulation/needs.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 import { brokenLinks } from './docs/links.ts'
 
@@ -51,21 +52,25 @@ test('each link in the pages of the package leads to a file in the package', () 
   )
 })
 
-test('a printed command works as printed: after npx, without npm, and in another directory', () => {
-  for (const [start, cwd, program] of [
-    ['npx zx', infra, 'npx zx'],
-    ['node_modules/.bin/zx', infra, `${PACKAGE}/bin/zx.js`],
-    ['../node_modules/.bin/zx', `${infra}/stubs`, `${infra}/${PACKAGE}/bin/zx.js`],
-  ]) {
-    const [, meant] = shell(`${start} statsu`, cwd).output.split('\n')
-    assert.equal(meant, `${program} runbooks/status.ts`)
-    const { output } = shell(`${meant} --help`, cwd)
-    assert.ok(output.startsWith(`Usage: ${meant} `), output)
-    assert.ok(existsSync(resolve(cwd!, output.trim().split(' ').at(-1)!)), output)
-  }
-})
+test(
+  'a printed command works as printed: after npx, without npm, and in another directory',
+  slowTest(),
+  () => {
+    for (const [start, cwd, program] of [
+      ['npx zx', infra, 'npx zx'],
+      ['node_modules/.bin/zx', infra, `${PACKAGE}/bin/zx.js`],
+      ['../node_modules/.bin/zx', `${infra}/stubs`, `${infra}/${PACKAGE}/bin/zx.js`],
+    ]) {
+      const [, meant] = shell(`${start} statsu`, cwd).output.split('\n')
+      assert.equal(meant, `${program} runbooks/status.ts`)
+      const { output } = shell(`${meant} --help`, cwd)
+      assert.ok(output.startsWith(`Usage: ${meant} `), output)
+      assert.ok(existsSync(resolve(cwd!, output.trim().split(' ').at(-1)!)), output)
+    }
+  },
+)
 
-test('an error names the page in the package, before and during a run', () => {
+test('an error names the page in the package, before and during a run', slowTest(), () => {
   write('wrong.yaml', 'clusters: { demo: { membres: {} } }')
   assert.match(
     zx('runbooks/status.ts --hosts wrong.yaml').output,
@@ -92,14 +97,14 @@ test(
   },
 )
 
-test('an own runbook can import a numbered runbook, in a package and next to a clone', () => {
+test('an own runbook can import a numbered runbook, in a package and next to a clone', slowTest(), () => {
   const script = `import backup from 'etcd-runbooks/runbooks/08-backup.ts'\nconsole.log(backup.name, backup.ownFile)`
   write('runbooks/includes.ts', script)
   for (const program of [`${PACKAGE}/bin/zx.js`, `${ROOT}bin/zx`])
     assert.equal(shell(`${program} runbooks/includes.ts`).output, '08-backup undefined\n')
 })
 
-test('the examples of the guide pass its type check, and a misspelt name does not', () => {
+test('the examples of the guide pass its type check, and a misspelt name does not', slowTest(), () => {
   const guide = readFileSync(join(infra, PACKAGE, 'docs/own-runbook.md'), 'utf8')
   for (const { 1: type, 2: text, index } of guide.matchAll(/^```(ts|json)\n(.*?)^```/gms))
     write(type === 'json' ? 'typed/tsconfig.json' : `typed/runbooks/${index}.ts`, text!)
@@ -112,7 +117,7 @@ test('the examples of the guide pass its type check, and a misspelt name does no
   assert.match(output, /^typed\/runbooks\/wrong\.ts.*runbok.*\n$/)
 })
 
-test('runs write only their compiled runbooks below node_modules, and use them again', () => {
+test('runs write only their compiled runbooks below node_modules, and use them again', slowTest(), () => {
   const compiled = () => {
     zx('runbooks/status.ts')
     return statSync(join(infra, CACHE, 'runbooks/status.ts.json')).ino
@@ -128,7 +133,7 @@ test('runs write only their compiled runbooks below node_modules, and use them a
   )
 })
 
-test('etcd-runbooks and its printed commands work after another zx has taken the link', () => {
+test('etcd-runbooks and its printed commands work after another zx has taken the link', slowTest(), () => {
   shell('ln -sf ../zx/build/cli.js node_modules/.bin/zx')
   const [, meant] = shell('npx --offline etcd-runbooks statsu').output.split('\n')
   assert.equal(meant, 'node_modules/.bin/etcd-runbooks status')

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { plain } from '../../../lib/util/text.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { filesIn, textOf } from './docs/files.ts'
 
 // A host or a client chooses the length of its text. So no pattern may take quadratic time.
@@ -64,7 +65,7 @@ const slowText = (pattern: RegExp): string | undefined => {
         return `${JSON.stringify(start)}, then many ${JSON.stringify(part)}`
 }
 
-test('the check finds a slow pattern', () => {
+test('the check finds a slow pattern', slowTest(), () => {
   const found = patternsIn(String.raw`[/^\d+%/, text.split(/\d+%/)]`)
   assert.deepEqual(found.map(slowText), [undefined, '"", then many "1"'])
 })

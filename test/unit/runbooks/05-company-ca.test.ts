@@ -9,6 +9,7 @@ import { clientCaFile, pair } from '../../../runbooks/etcd/inventory/paths.ts'
 import { simulatedUsers, TEAMS } from '../etcd/clients/site.ts'
 import { certificateFolder } from '../etcd/pki/openssl.ts'
 import { needs } from '../simulation/needs.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { findingsOf } from './guards/fixture.ts'
 import { emptyHosts, type Secured, stopAll } from './promises/fixture.ts'
 
@@ -52,7 +53,7 @@ describe("a company's intermediate CA", needs('openssl'), () => {
     assert.deepEqual([w.database.hasAuth, await isReported(w)], [true, false])
   })
 
-  test('all.ts and status fail until authentication is on', async () => {
+  test('all.ts and status fail until authentication is on', slowTest(), async () => {
     const w = await open(TEAMS)
     assert.ok(await isReported(w))
     assert.match((await findingsOf(w)).join(), /authentication is off\W+switch it on:/)
@@ -74,7 +75,7 @@ describe("a company's intermediate CA", needs('openssl'), () => {
     assert.ok([...w.machines.values()].every(({ runs }) => runs))
   })
 
-  test('a running cluster gets the root only after authentication is on', async () => {
+  test('a running cluster gets the root only after authentication is on', slowTest(), async () => {
     const w = emptyHosts([], simulatedUsers(() => '').hooks)
     w.demo.access = TEAMS
     await w.run(all, [], { ...w.demo, authentication: false })

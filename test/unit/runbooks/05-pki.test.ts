@@ -10,6 +10,7 @@ import { ensureCa } from '../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { cluster } from '../etcd/pki/fixtures.ts'
 import { changesIn, emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
 import { commandsOf, killedRuns, moments } from '../simulation/kill.ts'
+import { slowTest } from '../simulation/slow.ts'
 
 const filesOn = (host: string, changes: string[]) =>
   changes.flatMap(line => (line.startsWith(host) ? line.split(' ')[2] : [])).join(' ')
@@ -86,54 +87,65 @@ const withAnotherCa = async () => {
   return { w, both: using(bundle), onlyNew: using(files.certificate) }
 }
 
-test('all members load a new CA before it issues certificates, and the old CA is removed last', async () => {
-  const { w, both, onlyNew } = await withAnotherCa()
-  const { message, details } = await w.run(pki, [], onlyNew).catch(error => error)
-  assert.match(`${message} ${details.next}`, /etcd1 trusts another client CA than.*“When an issuer expires”/)
-  await assert.rejects(w.run(pki, ['--limit', 'etcd1'], both), /etcd2 has not loaded every CA/)
-  w.quitAt('Install the CAs on the members')
-  await assert.rejects(w.run(pki, ['--confirm'], both), { exit: 130 })
-  assert.equal(w.log.length, 0)
+test(
+  'all members load a new CA before it issues certificates, and the old CA is removed last',
+  slowTest(),
+  async () => {
+    const { w, both, onlyNew } = await withAnotherCa()
+    const { message, details } = await w.run(pki, [], onlyNew).catch(error => error)
+    assert.match(
+      `${message} ${details.next}`,
+      /etcd1 trusts another client CA than.*“When an issuer expires”/,
+    )
+    await assert.rejects(w.run(pki, ['--limit', 'etcd1'], both), /etcd2 has not loaded every CA/)
+    w.quitAt('Install the CAs on the members')
+    await assert.rejects(w.run(pki, ['--confirm'], both), { exit: 130 })
+    assert.equal(w.log.length, 0)
 
-  await w.run(pki, [], both)
-  const added = changesIn(w.log.splice(0))
-  const order = ['etcd2', 'etcd3', 'etcd1']
-  assert.deepEqual(
-    added.splice(0, 6),
-    order.flatMap(name => [`${name} put_file client-ca.crt`, `${name} restart etcd.service`]),
-  )
-  for (const name of order) assert.equal(filesOn(name, added), 'server client member-serials')
-  assert.equal(filesOn('lb1', added), 'client-ca.crt check serials')
-  assert.equal(await w.run(pki, [], both), 0)
+    await w.run(pki, [], both)
+    const added = changesIn(w.log.splice(0))
+    const order = ['etcd2', 'etcd3', 'etcd1']
+    assert.deepEqual(
+      added.splice(0, 6),
+      order.flatMap(name => [`${name} put_file client-ca.crt`, `${name} restart etcd.service`]),
+    )
+    for (const name of order) assert.equal(filesOn(name, added), 'server client member-serials')
+    assert.equal(filesOn('lb1', added), 'client-ca.crt check serials')
+    assert.equal(await w.run(pki, [], both), 0)
 
-  await w.run(pki, ['--limit', 'etcd1'], onlyNew)
-  assert.equal(filesOn('etcd', changesIn(w.log.splice(0))), 'member-serials')
-  assert.match(JSON.stringify(w.events), /etcd1 trusts the old CA until a run without --limit/)
+    await w.run(pki, ['--limit', 'etcd1'], onlyNew)
+    assert.equal(filesOn('etcd', changesIn(w.log.splice(0))), 'member-serials')
+    assert.match(JSON.stringify(w.events), /etcd1 trusts the old CA until a run without --limit/)
 
-  await w.run(pki, [], onlyNew)
-  for (const name of order) {
-    const record = name === 'etcd1' ? '' : 'member-serials '
-    assert.equal(filesOn(name, changesIn(w.log)), `${record}client-ca.crt etcd.service`)
-  }
-  assert.equal(await w.run(pki, [], onlyNew), 0)
-  assert.equal(w.asked.length, 2)
-  assert.match(w.asked[0]!, /must already trust the new CA.* Restart etcd2, etcd3, etcd1, one at a time/)
-  assert.match(w.asked[1]!, /old client CA lose access.*to refuse certificates of the old CA\?/)
-  assert.equal(w.counts.leastUp, 2)
-})
+    await w.run(pki, [], onlyNew)
+    for (const name of order) {
+      const record = name === 'etcd1' ? '' : 'member-serials '
+      assert.equal(filesOn(name, changesIn(w.log)), `${record}client-ca.crt etcd.service`)
+    }
+    assert.equal(await w.run(pki, [], onlyNew), 0)
+    assert.equal(w.asked.length, 2)
+    assert.match(w.asked[0]!, /must already trust the new CA.* Restart etcd2, etcd3, etcd1, one at a time/)
+    assert.match(w.asked[1]!, /old client CA lose access.*to refuse certificates of the old CA\?/)
+    assert.equal(w.counts.leastUp, 2)
+  },
+)
 
-test('a killed run resumes, and issues nothing before all members have loaded the new CA', async () => {
-  const prepare = async () => {
-    const { w, both } = await withAnotherCa()
-    return { ...w, addCa: () => w.run(pki, [], both) }
-  }
-  const points = moments(await commandsOf(await prepare(), w => w.addCa()), 13)
-  for await (const { w, at } of killedRuns(points, prepare, w => w.addCa())) {
-    await w.addCa()
-    assert.doesNotMatch(w.log.join(), /put_pair.*systemctl restart/s, `killed after ${at} commands`)
-    assert.equal(await w.addCa(), 0, `killed after ${at} commands`)
-  }
-})
+test(
+  'a killed run resumes, and issues nothing before all members have loaded the new CA',
+  slowTest(),
+  async () => {
+    const prepare = async () => {
+      const { w, both } = await withAnotherCa()
+      return { ...w, addCa: () => w.run(pki, [], both) }
+    }
+    const points = moments(await commandsOf(await prepare(), w => w.addCa()), 13)
+    for await (const { w, at } of killedRuns(points, prepare, w => w.addCa())) {
+      await w.addCa()
+      assert.doesNotMatch(w.log.join(), /put_pair.*systemctl restart/s, `killed after ${at} commands`)
+      assert.equal(await w.addCa(), 0, `killed after ${at} commands`)
+    }
+  },
+)
 
 test('a killed first run resumes, and installs the same files', async () => {
   const whole = emptyCluster({ loadBalancer: true }).w

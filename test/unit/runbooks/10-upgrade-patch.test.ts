@@ -5,6 +5,7 @@ import upgrade from '../../../runbooks/10-upgrade.ts'
 import all from '../../../runbooks/all.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { killedRuns, moments, rewinding } from '../simulation/kill.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { findingsOf, refusal } from './guards/fixture.ts'
 import { restarted, secured, withEtcd } from './promises/fixture.ts'
 
@@ -16,7 +17,7 @@ const running = async (version: string) => {
   return { ...w, versions, wanting: (version: string) => withEtcd(w.demo, { version }) }
 }
 
-test('a patch release is installed one member at a time, also after a kill', async () => {
+test('a patch release is installed one member at a time, also after a kill', slowTest(), async () => {
   const w = await running(OLD)
   const rewind = w.savepoint()
   assert.ok(await w.run(upgrade, ['--dry-run'], w.wanting(NEW)))

@@ -17,6 +17,7 @@ import { killedRuns, moments, rewinding } from '../simulation/kill.ts'
 import { put } from '../simulation/machine.ts'
 import { needs } from '../simulation/needs.ts'
 import { simulate } from '../simulation/simulation.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { skipWaits } from './promises/fixture.ts'
 
 const NEXT = cluster({ version: '3.6.17' })
@@ -67,26 +68,30 @@ const upgradeWith = (replace: (run: Run) => Partial<Omit<Run, 'options'>> = () =
 })
 const runbook = upgradeWith()
 
-test('members are upgraded one at a time after a backup and raft snapshots, also after a kill', async () => {
-  const whole = await started()
-  assert.ok(await whole.run(runbook, ['--dry-run'], NEXT))
-  assert.equal(whole.log.length, 0)
-  await whole.run(runbook, [], NEXT)
-  assert.match(
-    whole.log.find(line => /systemctl start etcd-backup|systemctl restart/.test(line))!,
-    /^etcd2: systemctl start etcd-backup/,
-  )
-  assert.equal(whole.ran('systemctl restart'), 'etcd2 etcd3 etcd1 etcd1 etcd3 etcd2')
-  assert.equal(whole.counts.leastUp, 2)
-  const points = moments(whole.log.length, 13)
-  for await (const { w, at } of killedRuns(points, rewinding(await started()), w =>
-    w.run(runbook, [], NEXT),
-  )) {
-    await w.run(runbook, [], NEXT)
-    assert.equal(w.versions(), '3.6.17 3.6.17 3.6.17', `killed after ${at} commands`)
-    assert.equal(await w.run(runbook, [], NEXT), 0)
-  }
-})
+test(
+  'members are upgraded one at a time after a backup and raft snapshots, also after a kill',
+  slowTest(),
+  async () => {
+    const whole = await started()
+    assert.ok(await whole.run(runbook, ['--dry-run'], NEXT))
+    assert.equal(whole.log.length, 0)
+    await whole.run(runbook, [], NEXT)
+    assert.match(
+      whole.log.find(line => /systemctl start etcd-backup|systemctl restart/.test(line))!,
+      /^etcd2: systemctl start etcd-backup/,
+    )
+    assert.equal(whole.ran('systemctl restart'), 'etcd2 etcd3 etcd1 etcd1 etcd3 etcd2')
+    assert.equal(whole.counts.leastUp, 2)
+    const points = moments(whole.log.length, 13)
+    for await (const { w, at } of killedRuns(points, rewinding(await started()), w =>
+      w.run(runbook, [], NEXT),
+    )) {
+      await w.run(runbook, [], NEXT)
+      assert.equal(w.versions(), '3.6.17 3.6.17 3.6.17', `killed after ${at} commands`)
+      assert.equal(await w.run(runbook, [], NEXT), 0)
+    }
+  },
+)
 
 test('a rehearsal creates a new install.directory that the etcd user can enter', async () => {
   const w = await started(cluster(), manifestAt('06:00', { clusterId: '7' }))

@@ -15,6 +15,7 @@ import { TEAMS } from '../etcd/clients/site.ts'
 import { runningCluster } from '../etcd/pki/running-cluster.ts'
 import { commandsOf, killed, moments } from '../simulation/kill.ts'
 import type { simulate } from '../simulation/simulation.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 import { withoutEffect } from '../simulation/without-effect.ts'
 import { findingsOf, freshCluster } from './guards/fixture.ts'
@@ -77,26 +78,30 @@ test('without an answer, the certificates are replaced, and the next run revokes
   assert.deepEqual(crls(w), onAllMembers([...first, ...second]))
 })
 
-test('a killed run revokes no installed certificate, and the next run revokes the rest', async t => {
-  await freshCluster()
-  const tick = aMinuteLater(t)
-  const count = await commandsOf(await freshCluster(), w => w.run(rotate))
-  for (const at of [...moments(count, 9), count - 3]) {
-    const w = await freshCluster()
-    const old = installed(w)
-    assert.ok(await killed(w, at, () => w.run(rotate)))
-    const inUse = () => installed(w).filter(serial => crls(w).flat().includes(serial))
-    assert.deepEqual(inUse(), [], `after ${at} commands`)
-    tick()
-    await w.run(rotate)
-    assert.deepEqual(inUse(), [], `after ${at} commands`)
-    for (const crl of crls(w))
-      assert.ok(
-        old.every(serial => crl.includes(serial)),
-        `after ${at} commands`,
-      )
-  }
-})
+test(
+  'a killed run revokes no installed certificate, and the next run revokes the rest',
+  slowTest(),
+  async t => {
+    await freshCluster()
+    const tick = aMinuteLater(t)
+    const count = await commandsOf(await freshCluster(), w => w.run(rotate))
+    for (const at of [...moments(count, 9), count - 3]) {
+      const w = await freshCluster()
+      const old = installed(w)
+      assert.ok(await killed(w, at, () => w.run(rotate)))
+      const inUse = () => installed(w).filter(serial => crls(w).flat().includes(serial))
+      assert.deepEqual(inUse(), [], `after ${at} commands`)
+      tick()
+      await w.run(rotate)
+      assert.deepEqual(inUse(), [], `after ${at} commands`)
+      for (const crl of crls(w))
+        assert.ok(
+          old.every(serial => crl.includes(serial)),
+          `after ${at} commands`,
+        )
+    }
+  },
+)
 
 test('a certificate stays valid while HAProxy has loaded it, or a rollback needs it', async t => {
   const w = await freshCluster()

@@ -13,6 +13,7 @@ import { DAY } from '../etcd/pki/fixtures.ts'
 import { changesIn, emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
 import { commandsOf, killed, killedRuns, moments } from '../simulation/kill.ts'
 import type { simulate } from '../simulation/simulation.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { withoutEffect } from '../simulation/without-effect.ts'
 
 const onEtcd1 = ({ machines }: ReturnType<typeof simulate>, path: string) =>
@@ -63,7 +64,7 @@ test('no CA is created before the question, because other runbooks would install
   assert.deepEqual([w.log, readdirSync(demo.pki.directory)], [[], files])
 })
 
-test('a killed rotation resumes with the same new CA', async () => {
+test('a killed rotation resumes with the same new CA', slowTest(), async () => {
   const prepare = async () => {
     const { w, demo } = await runningCluster()
     return { ...w, demo, rotate: () => w.run(rotate, ['--ca', 'peer']) }

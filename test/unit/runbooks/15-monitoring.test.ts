@@ -17,6 +17,7 @@ import { clusterOf } from '../simulation/cluster-spec.ts'
 import { commandsOf, killedRuns, moments, rewinding } from '../simulation/kill.ts'
 import { needs } from '../simulation/needs.ts'
 import { simulate } from '../simulation/simulation.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { CHAIN, PLAINTEXT } from '../simulation/started.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 import { secured } from './promises/fixture.ts'
@@ -254,42 +255,46 @@ test('alerts fire only when an operator must act', needs('promtool'), async () =
   assert.match(stdout, /SUCCESS/, stderr + stdout)
 })
 
-test('the metrics port opens on every member after a kill at any command, and quorum stays', async () => {
-  const [closed, open] = ['', 'monitoring: { from: 10.0.0.5 }'].map(line =>
-    inventory(`firewall: nftables\n    hostsFile: false\n    ${line}`),
-  )
-  const w = simulateServices(closed!)
-  await w.run([preflight, ...CHAIN], PLAINTEXT)
-  await w.run(haproxyRunbook)
-  const rewind = rewinding(w)
-  // 08-backup has its own test.
-  const withoutBackup: typeof monitoring = {
-    ...monitoring,
-    options: Object.assign({}, ...CHAIN.map(({ options }) => options)),
-    script: run =>
-      monitoring.script({
-        ...run,
-        include: async part => (part.number === '08' ? undefined : run.include(part)),
-      }),
-  }
-  const run = (directory = temporaryFolder()) =>
-    w.run(withoutBackup, PLAINTEXT, { ...open!, inventory: { directory, file: '/srv/prod.yaml' } })
-  const count = await commandsOf(w, () => run())
-  const state = w.state()
-  assert.match(state, /10\.0\.0\.5 tcp dport 2381 accept/)
-  assert.match(state, /10\.0\.0\.5 tcp dport 8404 accept.{0,40}tcp dport 8404 counter drop/)
-  assert.match(state, /acl prometheus src 10\.0\.0\.5\\n +tcp-request connection reject unless prometheus/)
-  for await (const { at } of killedRuns(moments(count, 11), rewind, () => run())) {
-    const folder = temporaryFolder()
-    await run(folder)
-    assert.deepEqual(
-      [w.state(), w.counts.leastUp, await run(folder)],
-      [state, 2, 0],
-      `killed after ${at} commands`,
+test(
+  'the metrics port opens on every member after a kill at any command, and quorum stays',
+  slowTest(),
+  async () => {
+    const [closed, open] = ['', 'monitoring: { from: 10.0.0.5 }'].map(line =>
+      inventory(`firewall: nftables\n    hostsFile: false\n    ${line}`),
     )
-    assert.match(read(folder, 'targets.json'), /10\.0\.0\.13:2381/)
-  }
-})
+    const w = simulateServices(closed!)
+    await w.run([preflight, ...CHAIN], PLAINTEXT)
+    await w.run(haproxyRunbook)
+    const rewind = rewinding(w)
+    // 08-backup has its own test.
+    const withoutBackup: typeof monitoring = {
+      ...monitoring,
+      options: Object.assign({}, ...CHAIN.map(({ options }) => options)),
+      script: run =>
+        monitoring.script({
+          ...run,
+          include: async part => (part.number === '08' ? undefined : run.include(part)),
+        }),
+    }
+    const run = (directory = temporaryFolder()) =>
+      w.run(withoutBackup, PLAINTEXT, { ...open!, inventory: { directory, file: '/srv/prod.yaml' } })
+    const count = await commandsOf(w, () => run())
+    const state = w.state()
+    assert.match(state, /10\.0\.0\.5 tcp dport 2381 accept/)
+    assert.match(state, /10\.0\.0\.5 tcp dport 8404 accept.{0,40}tcp dport 8404 counter drop/)
+    assert.match(state, /acl prometheus src 10\.0\.0\.5\\n +tcp-request connection reject unless prometheus/)
+    for await (const { at } of killedRuns(moments(count, 11), rewind, () => run())) {
+      const folder = temporaryFolder()
+      await run(folder)
+      assert.deepEqual(
+        [w.state(), w.counts.leastUp, await run(folder)],
+        [state, 2, 0],
+        `killed after ${at} commands`,
+      )
+      assert.match(read(folder, 'targets.json'), /10\.0\.0\.13:2381/)
+    }
+  },
+)
 
 test('the check for drift fails while the targets lack a member, and all.ts writes them', async () => {
   const w = await secured(['firewall: { tool: nftables }', 'monitoring: { from: [10.0.0.5] }'])

@@ -4,6 +4,7 @@ import pki from '../../../runbooks/05-pki.ts'
 import haproxy from '../../../runbooks/07-haproxy.ts'
 import all from '../../../runbooks/all.ts'
 import { balancerSsl, haproxyConfig } from '../../../runbooks/etcd/inventory/paths.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { changedSinceLoad } from '../simulation/system.ts'
 import { clusterWith } from './edits/fixture.ts'
 
@@ -18,7 +19,7 @@ const withLostCertificate = async () => {
 }
 
 for (const runbook of [pki, all])
-  test(`${runbook.name} ends with the new certificate in use, after one reload`, async () => {
+  test(`${runbook.name} ends with the new certificate in use, after one reload`, slowTest(), async () => {
     const { w, run, lb1, reloads } = await withLostCertificate()
     await run(runbook, {}, '--dry-run')
     assert.match(JSON.stringify(w.events), /Clients then reconnect/)

@@ -8,6 +8,7 @@ import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
 import status from '../../../runbooks/status.ts'
 import { remarkText } from '../simulation/advice.ts'
 import { withCopiedFolders } from '../simulation/circles.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { CHAIN, PLAINTEXT } from '../simulation/started.ts'
 import { freshCluster } from './guards/fixture.ts'
 import { emptyHosts, type Secured, secured, withEtcd } from './promises/fixture.ts'
@@ -98,7 +99,7 @@ const CASES: [kind: string, title: string, cause: (w: Secured, t: TestContext) =
   ],
 ]
 for (const [kind, title, cause] of CASES)
-  test(`the advice of status removes ${kind}: ${title}`, async t => {
+  test(`the advice of status removes ${kind}: ${title}`, slowTest(), async t => {
     const w = await freshCluster()
     const given = await cause(w, t)
     await assertRepairs(
@@ -124,7 +125,7 @@ test('status warns about a short-lived certificate only when 05-pki renews it', 
   await assertRepairs(w, 'certificate')
 })
 
-test('status advises a new CA, not new certificates, if they expire with their CA', async t => {
+test('status advises a new CA, not new certificates, if they expire with their CA', slowTest(), async t => {
   const w = await secured(['pki: { caDays: 400, leafDays: 365 }'])
   later(t, 380)
   await w.run(pki)

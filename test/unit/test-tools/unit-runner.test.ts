@@ -29,6 +29,23 @@ test('a file that fails does not stop the next files, and uncaught errors and sk
   assert.doesNotMatch(stderr, /MockTimers/)
 })
 
+test('SKIP_SLOW leaves out a slow test, and most rows of a slow table', () => {
+  const file = `${temporaryFolder()}/slow.mjs`
+  writeFileSync(
+    file,
+    `import { test } from 'node:test'
+    import { slowTest } from '${ROOT}test/unit/simulation/slow.ts'
+    test('single', slowTest(), () => {})
+    for (let row = 0; row < 10; row++) test('row', slowTest(), () => {})`,
+  )
+  const skips = (SKIP_SLOW?: string) => {
+    const env = { ...process.env, NODE_TEST_CONTEXT: undefined, SKIP_SLOW }
+    const { stdout } = spawnSync(process.execPath, ['--test-reporter=tap', file], { env, encoding: 'utf8' })
+    return skipsIn(stdout).length
+  }
+  assert.deepEqual([skips('1'), skips()], [9, 0])
+})
+
 const ONLY_UNIT = ['bin/zx', 'test/runner/only-unit.ts']
 
 test('each process draws the same cases, and the command to repeat names only the failed file', () => {

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { moments } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { host } from './fixture.ts'
 
 const CHANGING = ['mkdir', 'rm', 'mv', 'sync', 'od', 'sort', 'timeout']
@@ -37,30 +38,34 @@ ${when === 'before' ? `${kill}\n[ "$n" != "$(cat ${at('kill')})" ] || exit 1\nex
 }
 
 for (const when of ['before', 'after'] as const)
-  test(`killed ${when} any of its commands, the next run finds all old backups whole and completes`, () => {
-    const whole = killable(when)
-    for (const stamp of OLD) whole.seed(stamp)
-    assert.equal(whole.killAt(0).status, 0)
-    assert.ok(whole.calls() > 15, `only ${whole.calls()} commands were seen`)
-    for (const call of moments(whole.calls(), 9).map(at => at + 1)) {
-      const { seed, killAt, files } = killable(when)
-      for (const stamp of OLD) seed(stamp)
-      const killed = killAt(call)
-      assert.equal(killed.signal, 'SIGKILL', `call ${call}: ${killed.stderr}`)
-      const left = files()
-      for (const name of left.filter(one => one.endsWith('.json')))
-        assert.ok(left.includes(name.replace('json', 'db')), `call ${call} left ${name} alone`)
-      let next = killAt(0)
-      // A child of the killed backup may still hold the lock.
-      while (next.status === 75) next = killAt(0)
-      assert.equal(next.status, 0, `call ${call}: ${next.stderr}`)
-      const after = files()
-      assert.ok(!after.includes('.working'), `call ${call}`)
-      assert.equal(after.length % 2, 0, `call ${call}: ${after}`)
-      // Two hours and a day are kept: the new one and both old ones, unless the killed one took the place of one.
-      assert.ok(after.includes(`demo-etcd1-${OLD[1]}.db`), `call ${call}: ${after}`)
-    }
-  })
+  test(
+    `killed ${when} any of its commands, the next run finds all old backups whole and completes`,
+    slowTest(),
+    () => {
+      const whole = killable(when)
+      for (const stamp of OLD) whole.seed(stamp)
+      assert.equal(whole.killAt(0).status, 0)
+      assert.ok(whole.calls() > 15, `only ${whole.calls()} commands were seen`)
+      for (const call of moments(whole.calls(), 9).map(at => at + 1)) {
+        const { seed, killAt, files } = killable(when)
+        for (const stamp of OLD) seed(stamp)
+        const killed = killAt(call)
+        assert.equal(killed.signal, 'SIGKILL', `call ${call}: ${killed.stderr}`)
+        const left = files()
+        for (const name of left.filter(one => one.endsWith('.json')))
+          assert.ok(left.includes(name.replace('json', 'db')), `call ${call} left ${name} alone`)
+        let next = killAt(0)
+        // A child of the killed backup may still hold the lock.
+        while (next.status === 75) next = killAt(0)
+        assert.equal(next.status, 0, `call ${call}: ${next.stderr}`)
+        const after = files()
+        assert.ok(!after.includes('.working'), `call ${call}`)
+        assert.equal(after.length % 2, 0, `call ${call}: ${after}`)
+        // Two hours and a day are kept: the new one and both old ones, unless the killed one took the place of one.
+        assert.ok(after.includes(`demo-etcd1-${OLD[1]}.db`), `call ${call}: ${after}`)
+      }
+    },
+  )
 
 test('a power cut leaves no damaged backup: each file is synced before its rename, and the manifest is last', () => {
   const { run, tool, place } = host()

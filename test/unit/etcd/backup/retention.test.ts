@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { sampleOf } from '../../simulation/kill.ts'
 import { installed } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { host, SHELLS } from './fixture.ts'
 
 const HOUR = 3_600_000
@@ -29,7 +30,7 @@ const clocked = (keepHourly: number, keepDaily: number) => {
 }
 
 for (const shell of sampleOf(installed(...SHELLS), 3))
-  test(`in ${shell.join(' ')}, the newest of each hour and then of each day are kept`, () => {
+  test(`in ${shell.join(' ')}, the newest of each hour and then of each day are kept`, slowTest(), () => {
     const { seed, runAt, stamps } = clocked(3, 2)
     for (let hour = 1; hour <= 80; hour += 1) seed(stampOf(START - hour * HOUR))
     seed(stampOf(START - 2 * HOUR - 60_000))
@@ -43,7 +44,7 @@ for (const shell of sampleOf(installed(...SHELLS), 3))
     ])
   })
 
-test('run after run the kept ones grow to the limit and days are thinned to their last', () => {
+test('run after run the kept ones grow to the limit and days are thinned to their last', slowTest(), () => {
   const { runAt, stamps } = clocked(2, 3)
   for (let hour = 0; hour < 76; hour += 5) runAt(START + hour * HOUR)
   assert.deepEqual(stamps(), [

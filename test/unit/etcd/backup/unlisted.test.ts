@@ -9,6 +9,7 @@ import { backUpAndFetch } from '../../../../runbooks/etcd/backup/save.ts'
 import status from '../../../../runbooks/status.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { lose, secured } from '../../runbooks/promises/fixture.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { manifestAt, snapshotOf } from './fixture.ts'
 import { holding, MISSING, withRepository } from './restic/fake-restic.ts'
 
@@ -51,7 +52,7 @@ for (const [warning, given] of [
   [/is not in backup.elsewhere/, () => afterLoss({ '/copied': JSON.stringify(newer.manifest) })],
   [/saves its backups in .srv.new/, () => afterLoss(savingElsewhere())],
 ] as const)
-  test(`status, the list and both restores warn: ${warning.source}`, async () => {
+  test(`status, the list and both restores warn: ${warning.source}`, slowTest(), async () => {
     for (const words of [undefined, ['--snapshot', 'list'], LATEST, SURVIVOR]) {
       const w = given()
       await (words ? w.restore(words) : assert.rejects(w.run(status)))
@@ -96,29 +97,37 @@ test('with an old backup.directory, only a backup with a name is restored', asyn
   await w.restore(['--snapshot', older.manifest.file])
 })
 
-test('08-backup does not go back to a directory with older backups, but accepts a new directory', async () => {
-  const answers = {}
-  const w = await secured([], answering(answers))
-  Object.assign(answers, savingElsewhere(manifestAt('09:00')))
-  await assert.rejects(w.run(backup), OLD_DIRECTORY)
-  for (const runbook of [members, all]) {
-    w.events.length = 0
-    await assert.rejects(w.run(runbook), OLD_DIRECTORY)
-    const steps = w.events.flatMap(event => (event.event === 'step-start' ? event.title : []))
-    assert.deepEqual(
-      steps.filter(title => !title.startsWith('Check that pki/')),
-      ['Check that the run can start'],
-    )
-  }
-  await w.run(backup, ['--dry-run'], { ...w.demo, backup: { ...w.demo.backup, directory: '/srv/third' } })
-})
+test(
+  '08-backup does not go back to a directory with older backups, but accepts a new directory',
+  slowTest(),
+  async () => {
+    const answers = {}
+    const w = await secured([], answering(answers))
+    Object.assign(answers, savingElsewhere(manifestAt('09:00')))
+    await assert.rejects(w.run(backup), OLD_DIRECTORY)
+    for (const runbook of [members, all]) {
+      w.events.length = 0
+      await assert.rejects(w.run(runbook), OLD_DIRECTORY)
+      const steps = w.events.flatMap(event => (event.event === 'step-start' ? event.title : []))
+      assert.deepEqual(
+        steps.filter(title => !title.startsWith('Check that pki/')),
+        ['Check that the run can start'],
+      )
+    }
+    await w.run(backup, ['--dry-run'], { ...w.demo, backup: { ...w.demo.backup, directory: '/srv/third' } })
+  },
+)
 
-test('a backup that was saved to another directory is not fetched, and the error names the setting', async () => {
-  const answers = {}
-  const w = await secured([], answering(answers))
-  Object.assign(answers, savingElsewhere(manifestAt('09:00')), { 'directory=/var/backups': '' })
-  await assert.rejects(
-    w.run(run => backUpAndFetch(run, [run.members[1]!])),
-    { ...OLD_DIRECTORY, exit: 1 },
-  )
-})
+test(
+  'a backup that was saved to another directory is not fetched, and the error names the setting',
+  slowTest(),
+  async () => {
+    const answers = {}
+    const w = await secured([], answering(answers))
+    Object.assign(answers, savingElsewhere(manifestAt('09:00')), { 'directory=/var/backups': '' })
+    await assert.rejects(
+      w.run(run => backUpAndFetch(run, [run.members[1]!])),
+      { ...OLD_DIRECTORY, exit: 1 },
+    )
+  },
+)

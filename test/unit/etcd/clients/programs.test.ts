@@ -6,6 +6,7 @@ import { clientCaFile, configFile } from '../../../../runbooks/etcd/inventory/pa
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { CLIENTS } from './programs.ts'
 import { site } from './site.ts'
 
@@ -35,24 +36,28 @@ test('each program gets the user, role and certificate that it needs, and no pas
   assert.equal(await w.run(access), 0)
 })
 
-test('an existing user has the password of its folder once authentication is on, after a kill at any point', async () => {
-  const prepare = async () => {
-    const { w, ...rest } = await siteWith(PATRONI)
-    rest.etcd.users.set('pg', [])
-    return { ...w, ...rest }
-  }
-  const assertPassword = async ({ run, etcd, passwords, fileOf }: Awaited<ReturnType<typeof prepare>>) => {
-    await run(access)
-    assert.deepEqual(
-      [etcd.on, etcd.users.get('pg'), passwords.get('pg')],
-      [true, ['pg'], fileOf('pg', 'password')],
-    )
-  }
-  const whole = await prepare()
-  const points = moments(await commandsOf(whole, w => w.run(access)), 5)
-  await assertPassword(whole)
-  for await (const { w } of killedRuns(points, prepare, w => w.run(access))) await assertPassword(w)
-})
+test(
+  'an existing user has the password of its folder once authentication is on, after a kill at any point',
+  slowTest(),
+  async () => {
+    const prepare = async () => {
+      const { w, ...rest } = await siteWith(PATRONI)
+      rest.etcd.users.set('pg', [])
+      return { ...w, ...rest }
+    }
+    const assertPassword = async ({ run, etcd, passwords, fileOf }: Awaited<ReturnType<typeof prepare>>) => {
+      await run(access)
+      assert.deepEqual(
+        [etcd.on, etcd.users.get('pg'), passwords.get('pg')],
+        [true, ['pg'], fileOf('pg', 'password')],
+      )
+    }
+    const whole = await prepare()
+    const points = moments(await commandsOf(whole, w => w.run(access)), 5)
+    await assertPassword(whole)
+    for await (const { w } of killedRuns(points, prepare, w => w.run(access))) await assertPassword(w)
+  },
+)
 
 test('a password that works is replaced only with --clients-updated', async () => {
   const { w, directory, passwords, fileOf } = await siteWith(PATRONI)

@@ -15,6 +15,7 @@ import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { addNextCa, ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { adviceText, remarkText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import { DAY } from '../pki/fixtures.ts'
 import { emptyCluster, runningCluster } from '../pki/running-cluster.ts'
@@ -38,7 +39,7 @@ const warnings = ({ events }: { events: Event[] }) =>
 const named = (text: string) => text.match(/(?<=^Hand out .*access\/)[\w-]+/gm) ?? []
 const EVERY_CLIENT = Object.keys(CLIENTS)
 
-test('a new CA and its --finish each name every folder once', async () => {
+test('a new CA and its --finish each name every folder once', slowTest(), async () => {
   const { w } = await withFolders()
   for (const words of [
     ['--ca', 'client'],
@@ -55,7 +56,7 @@ test('a new CA and its --finish each name every folder once', async () => {
   }
 })
 
-test('the refusal of --finish names the restart of a Patroni with new paths', async () => {
+test('the refusal of --finish names the restart of a Patroni with new paths', slowTest(), async () => {
   const { w } = await withFolders()
   await w.run(rotate, ['--ca', 'client'])
   const { details } = await w.run(rotate, ['--finish']).catch(error => error)
@@ -65,40 +66,52 @@ test('the refusal of --finish names the restart of a Patroni with new paths', as
   )
 })
 
-test('expiring certificates are renewed, also by an included runbook, but not in a dry run', async t => {
-  const { w, demo } = await withFolders()
-  demo.pki.leafDays = 365
-  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + demo.pki.leafDays * 0.8 * DAY })
-  await w.run(pki, ['--dry-run'])
-  assert.equal(warnings(w), '')
-  await w.run([pki])
-  assert.equal(w.events.filter(event => event.event === 'step-end' && /folder/.test(event.title)).length, 4)
-  const text = warnings(w)
-  assert.deepEqual(named(text), EVERY_CLIENT)
-  assert.doesNotMatch(text, /Restart kube-apiserver/)
-})
+test(
+  'expiring certificates are renewed, also by an included runbook, but not in a dry run',
+  slowTest(),
+  async t => {
+    const { w, demo } = await withFolders()
+    demo.pki.leafDays = 365
+    t.mock.timers.enable({ apis: ['Date'], now: Date.now() + demo.pki.leafDays * 0.8 * DAY })
+    await w.run(pki, ['--dry-run'])
+    assert.equal(warnings(w), '')
+    await w.run([pki])
+    assert.equal(w.events.filter(event => event.event === 'step-end' && /folder/.test(event.title)).length, 4)
+    const text = warnings(w)
+    assert.deepEqual(named(text), EVERY_CLIENT)
+    assert.doesNotMatch(text, /Restart kube-apiserver/)
+  },
+)
 
-test('another load balancer port is handed out when HAProxy has it, to the clients that may use it', async () => {
-  const { w, demo } = await withFolders(true)
-  demo.haproxy = { ...demo.haproxy, port: 12379 }
-  w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:2379`)
-  assert.equal(await w.run(updateClientCredentials), 0)
-  assert.match(warnings(w), /^Cannot update .* lb1 does not listen.*\nzx runbooks\/all.ts$/)
-  w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:12379`)
-  await w.run(updateClientCredentials)
-  assert.deepEqual(named(warnings(w)), ['production', 'billing'])
-})
+test(
+  'another load balancer port is handed out when HAProxy has it, to the clients that may use it',
+  slowTest(),
+  async () => {
+    const { w, demo } = await withFolders(true)
+    demo.haproxy = { ...demo.haproxy, port: 12379 }
+    w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:2379`)
+    assert.equal(await w.run(updateClientCredentials), 0)
+    assert.match(warnings(w), /^Cannot update .* lb1 does not listen.*\nzx runbooks\/all.ts$/)
+    w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:12379`)
+    await w.run(updateClientCredentials)
+    assert.deepEqual(named(warnings(w)), ['production', 'billing'])
+  },
+)
 
-test('the next run names the folders of killed runs, also after a kill between the two renames', async () => {
-  const { w, demo } = await withFolders()
-  demo.pki.organization = 'Example'
-  await w.run(writeFolders)
-  demo.authentication = false
-  await w.run(writeFolders)
-  rmSync(clientFolders(demo)[3]!.path, { recursive: true })
-  assert.equal(await w.run(updateClientCredentials), 1 + 3, 'one folder, and the record of each member')
-  assert.deepEqual(named(warnings(w)), ['production', 'billing'])
-})
+test(
+  'the next run names the folders of killed runs, also after a kill between the two renames',
+  slowTest(),
+  async () => {
+    const { w, demo } = await withFolders()
+    demo.pki.organization = 'Example'
+    await w.run(writeFolders)
+    demo.authentication = false
+    await w.run(writeFolders)
+    rmSync(clientFolders(demo)[3]!.path, { recursive: true })
+    assert.equal(await w.run(updateClientCredentials), 1 + 3, 'one folder, and the record of each member')
+    assert.deepEqual(named(warnings(w)), ['production', 'billing'])
+  },
+)
 
 const removeKey = (demo: ClusterSpec) => rmSync(`${demo.pki.directory}/client-ca.key`)
 const unchanged: [string, (demo: ClusterSpec) => unknown, RegExp][] = [
@@ -117,7 +130,7 @@ const unchanged: [string, (demo: ClusterSpec) => unknown, RegExp][] = [
   ['a member that has not left yet', demo => demo.members.pop(), /^Cannot update .*11-members/s],
 ]
 for (const [name, change, expected] of unchanged)
-  test(`no folder is written for ${name}`, async () => {
+  test(`no folder is written for ${name}`, slowTest(), async () => {
     const { w, demo } = await withFolders()
     const edited = { ...demo, members: [...demo.members] }
     await change(edited)
@@ -125,30 +138,36 @@ for (const [name, change, expected] of unchanged)
     assert.match(warnings(w), expected)
   })
 
-test('a restore onto other machines, and the removal of a member, hand out the new endpoints', async () => {
-  const { pki: own, inventory } = emptyCluster().demo
-  for (const isRestore of [true, false]) {
-    const w = restorable(3, demo =>
-      Object.assign(demo, { pki: own, inventory, access: CLIENTS, authentication: false }),
-    )
-    const { cluster } = w
-    const smaller = { ...cluster, members: cluster.members.slice(0, 2) }
-    await ensureCa(cluster, 'client', new Date())
-    if (isRestore) await w.run(pki, [], { ...cluster, access: undefined, loadBalancers: [] })
-    await w.run(writeFolders, [], isRestore ? smaller : cluster)
-    await (isRestore ? w.restore(['--snapshot', snapshotOf(0).path]) : w.join(smaller, ['--clients-updated']))
-    const text = warnings(w)
-    assert.deepEqual(named(text), EVERY_CLIENT)
-    assert.match(
-      text,
-      /etcd3.hosts.*“Restart Patroni”.*systemctl restart 'vip-manager.*Restart kube-apiserver.*kubeadm-config/s,
-    )
-    assert.equal(
-      readFileSync(`${own.directory}/access/pg-main/patroni.yml`, 'utf8').includes('10.0.0.13'),
-      isRestore,
-    )
-  }
-})
+test(
+  'a restore onto other machines, and the removal of a member, hand out the new endpoints',
+  slowTest(),
+  async () => {
+    const { pki: own, inventory } = emptyCluster().demo
+    for (const isRestore of [true, false]) {
+      const w = restorable(3, demo =>
+        Object.assign(demo, { pki: own, inventory, access: CLIENTS, authentication: false }),
+      )
+      const { cluster } = w
+      const smaller = { ...cluster, members: cluster.members.slice(0, 2) }
+      await ensureCa(cluster, 'client', new Date())
+      if (isRestore) await w.run(pki, [], { ...cluster, access: undefined, loadBalancers: [] })
+      await w.run(writeFolders, [], isRestore ? smaller : cluster)
+      await (isRestore
+        ? w.restore(['--snapshot', snapshotOf(0).path])
+        : w.join(smaller, ['--clients-updated']))
+      const text = warnings(w)
+      assert.deepEqual(named(text), EVERY_CLIENT)
+      assert.match(
+        text,
+        /etcd3.hosts.*“Restart Patroni”.*systemctl restart 'vip-manager.*Restart kube-apiserver.*kubeadm-config/s,
+      )
+      assert.equal(
+        readFileSync(`${own.directory}/access/pg-main/patroni.yml`, 'utf8').includes('10.0.0.13'),
+        isRestore,
+      )
+    }
+  },
+)
 
 test('a TLS migration hands out the folders before it asks to stop serving http', async () => {
   const { w, demo } = await runningCluster({ phase: '2-peer-tls' })

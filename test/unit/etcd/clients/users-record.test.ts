@@ -4,6 +4,7 @@ import { type TestContext, test } from 'node:test'
 import type { Script } from '../../../../lib/steps/script.ts'
 import { readUsersAndRoles } from '../../../../runbooks/etcd/clients/users.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { cluster, memberWith } from '../pki/fixtures.ts'
 
 // users.sh with a stub of etcdctl. e2e/users-by-hand.bats has the same cases on real etcd.
@@ -57,7 +58,7 @@ for (const [what, change] of Object.entries<(one: ReturnType<typeof member>) => 
   'a new leader': ({ box }) => box.write('users', listOf(['team'], 3)),
   'a page without metrics': ({ box }) => box.write('metrics', ''),
 }))
-  test(`after ${what}, nothing that was remembered counts`, async t => {
+  test(`after ${what}, nothing that was remembered counts`, slowTest(), async t => {
     const one = member(t, `*--user=*) echo permission denied >&2; false ;;`)
     await one.read('team')
     await one.run({ parts: [': >"$SESSION/password"; login_error team password PROOF'] })

@@ -7,6 +7,7 @@ import { linesOf } from '../../../../lib/util/text.ts'
 import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
 import { sampleOf } from '../../simulation/kill.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 const ETCDCTL = fileURLToPath(new URL('../../simulation/key-range.pl', import.meta.url))
 const PAGE = 8
@@ -47,7 +48,7 @@ const KINDS = Object.entries({
 for (const [kind, keys] of sampleOf(KINDS, 3, 2)) {
   const all = [...keys, ...ODD]
 
-  test(`H5: --usage reads each key once, and etcd rarely counts them all: ${kind}`, async t => {
+  test(`H5: --usage reads each key once, and etcd rarely counts them all: ${kind}`, slowTest(), async t => {
     const { box, largeCounts } = await read(t, all, () => sh`key_sizes ${PAGE} etcdctl_at 3>/dev/null`)
     const lines = linesOf(box.read('printed'))
     assert.deepEqual(
@@ -57,16 +58,20 @@ for (const [kind, keys] of sampleOf(KINDS, 3, 2)) {
     assert.ok(largeCounts < 15, `${largeCounts} large counts`)
   })
 
-  test(`H4: --keys compares each key of its prefix once, and etcd rarely counts them all: ${kind}`, async t => {
-    const { box, largeCounts } = await read(
-      t,
-      all,
-      directory => sh`compare_keys ${directory} url 2 ${PAGE} 1 1 keep '' ${keyRange('/a/')} /a/`,
-    )
-    const lines = linesOf(box.read('unchanged'))
-    assert.deepEqual([lines.length, new Set(lines).size], [keys.length + 3, keys.length + 3])
-    assert.ok(largeCounts < 15, `${largeCounts} large counts`)
-  })
+  test(
+    `H4: --keys compares each key of its prefix once, and etcd rarely counts them all: ${kind}`,
+    slowTest(),
+    async t => {
+      const { box, largeCounts } = await read(
+        t,
+        all,
+        directory => sh`compare_keys ${directory} url 2 ${PAGE} 1 1 keep '' ${keyRange('/a/')} /a/`,
+      )
+      const lines = linesOf(box.read('unchanged'))
+      assert.deepEqual([lines.length, new Set(lines).size], [keys.length + 3, keys.length + 3])
+      assert.ok(largeCounts < 15, `${largeCounts} large counts`)
+    },
+  )
 }
 
 test('a long read says how long it will take', async t => {

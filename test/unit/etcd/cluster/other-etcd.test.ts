@@ -12,6 +12,7 @@ import { adviceText } from '../../simulation/advice.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
 import { shellFunctions } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const three = clusterOf(3)
@@ -38,7 +39,7 @@ test('a value that repeats the start of a member does not stall the search', () 
   assert.match(JSON.stringify(foundWith({ '/var/lib/etcd/member/snap/db': db })), /"3\.5/)
 })
 
-test('data is found in any directory that a unit names', () => {
+test('data is found in any directory that a unit names', slowTest(), () => {
   const named: Record<string, string>[] = [
     { [`${UNITS}/etcd.service`]: 'ExecStart=/usr/bin/etcd --name a \\\n  --data-dir /srv/data --debug' },
     { [`${UNITS}/etcd.service.before`]: 'ExecStart=/usr/bin/etcd "--data-dir=/srv/data"' },
@@ -58,7 +59,7 @@ test('data is found in any directory that a unit names', () => {
   assert.deepEqual(foundWith(DATA).directories, [])
 })
 
-test('data is found in the default directories, unless it was renamed', () => {
+test('data is found in the default directories, unless it was renamed', slowTest(), () => {
   const at = (path: string) => foundWith({ [`/var/lib/etcd${path}/snap/db`]: '' })?.directories
   assert.deepEqual(at('/member'), ['/var/lib/etcd'])
   assert.deepEqual(at('/default/member'), ['/var/lib/etcd/default'])

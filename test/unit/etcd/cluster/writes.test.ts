@@ -5,6 +5,7 @@ import maintenance from '../../../../runbooks/14-maintenance.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { refusesWrites } from '../../../../runbooks/etcd/cluster/writes.ts'
 import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 
 const changed = withConfig('snapshot-count: 5000')
@@ -20,7 +21,7 @@ const probed = async (initial = withConfig()) => {
 }
 
 for (const name of ['etcd1', 'etcd2', 'etcd3'])
-  test(`no member is restarted or defragmented while the disk of ${name} hangs`, async () => {
+  test(`no member is restarted or defragmented while the disk of ${name} hangs`, slowTest(), async () => {
     const w = await probed()
     w.replies[name] = 'stalled'
     for (const book of [cluster, maintenance])

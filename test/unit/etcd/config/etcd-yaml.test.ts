@@ -8,6 +8,7 @@ import { renderConfig } from '../../../../runbooks/etcd/config/formats.ts'
 import { STYLES } from '../../../../runbooks/etcd/config/styles.ts'
 import { configProblems, keysOf } from '../../../../runbooks/etcd/inventory/etcd-keys.ts'
 import { cluster, member, phaseOfFile } from '../../simulation/cluster-spec.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { awkward } from './any-settings.ts'
 import { VERSIONS } from './fixture.ts'
 
@@ -219,7 +220,7 @@ test('metrics stay on loopback without monitoring.from', () => {
   assert.equal(urls(1), 'http://0.0.0.0:2381')
 })
 
-test('any string survives a round trip through etcd.yaml', async () => {
+test('any string survives a round trip through etcd.yaml', slowTest(), async () => {
   const text = fc.oneof(fc.string(), awkward, awkward)
   await fc.assert(
     fc.property(text, text, fc.constantFrom(...VERSIONS), (token, value, version) => {

@@ -13,12 +13,13 @@ import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts
 import { configFile, environmentFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { clusterOf, phaseOfFile } from '../../simulation/cluster-spec.ts'
 import { anyCodePoint } from '../../simulation/code-points.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { anySettings } from './any-settings.ts'
 import { input, STYLE_NAMES, VERSIONS, written } from './fixture.ts'
 
 const read = (...args: Parameters<typeof written>): Flags => flagsIn(written(...args))!
 
-test('the three styles give etcd the same settings, in every version and phase', async () => {
+test('the three styles give etcd the same settings, in every version and phase', slowTest(), async () => {
   for (const version of VERSIONS)
     await fc.assert(
       fc.property(anySettings(version), fc.constantFrom(...TLS_PHASES), (config, phase) => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import {
   DOWN,
@@ -132,7 +133,7 @@ for (const [name, revision, clusterId, usesBackup] of [
   ['the survivor if no backup is newer', 9, 'a1', false],
   ['the survivor if the backup is from an earlier cluster', 10, 'b2', false],
 ] as const)
-  test(`with three torn logs, --from-survivor restores ${name}`, async () => {
+  test(`with three torn logs, --from-survivor restores ${name}`, slowTest(), async () => {
     const w = restorable()
     for (const m of w.machines.values()) m.runs = false
     w.journal = TORN

@@ -10,6 +10,7 @@ import {
   titleOf,
 } from '../../../reliability/disasters/simulated/disaster.ts'
 import { adviceText } from '../../../unit/simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 // biome-ignore format: one disaster on each line
 const FORMER_DEAD_ENDS: Disaster['events'][] = [
@@ -86,7 +87,7 @@ for (const disaster of [
   } satisfies Disaster,
   ...Array.from({ length: 10 }, (_, seed) => randomDisaster(seed, 2)),
 ])
-  test(`G1: the advice recovers the most data of ${titleOf(disaster)}`, async () => {
+  test(`G1: the advice recovers the most data of ${titleOf(disaster)}`, slowTest(), async () => {
     await recover(disaster)
   })
 

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import { entriesOf, LINE_MAX, stubJournal, stubLog } from '../../simulation/journal.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 const log = (level: string, msg: string, more = {}) =>
   JSON.stringify({ level, msg, ...more, stacktrace: 'a\n\tb' })
@@ -82,7 +83,7 @@ test('only a JSON line of etcd can have the hash of a compaction', async t => {
   assert.equal(box.read('printed')?.trim(), line(2))
 })
 
-test('a journal of long lines does not stall the search for errors', async t => {
+test('a journal of long lines does not stall the search for errors', slowTest(), async t => {
   const box = sandbox(t)
   const long = (at: number) => log(at % 2 ? 'warn' : 'error', 'failed', { key: '"'.repeat(24_000) })
   stubLog(box, ...Array.from({ length: 990 }, (_, at) => long(at)), KILL)

@@ -12,6 +12,7 @@ import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { localRecord, writeLocalRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { findingsOf } from '../../runbooks/guards/fixture.ts'
 import { emptyHosts, type Secured, secured, stopAll } from '../../runbooks/promises/fixture.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { simulatedUsers, TEAMS } from '../clients/site.ts'
 
@@ -40,49 +41,61 @@ const loseKeys = (w: Secured, ...names: string[]) =>
   })
 
 for (const names of [['etcd2'], ['etcd1', 'etcd2', 'etcd3']])
-  test(`the lost certificates of ${names} are reported until all.ts has asked, and revoked them`, async () => {
+  test(
+    `the lost certificates of ${names} are reported until all.ts has asked, and revoked them`,
+    slowTest(),
+    async () => {
+      const { w } = await site()
+      const lost = loseKeys(w, ...names)
+      await w.run(pki)
+      assert.match(await found(w), /^fail .*etcd2.* admin access.*11-members/s)
+      assert.ok(await w.run(all, ['--dry-run']))
+      await w.run(all)
+      assert.match(w.asked.join(), /Revoke the certificates of the old .*etcd2/)
+      assert.deepEqual([revoked(w), await found(w), await w.run(all, ['--dry-run'])], [lost.sort(), '', 0])
+    },
+  )
+
+test(
+  'a join that was given up is reported while a member serves, but a killed renewal is not',
+  slowTest(),
+  async () => {
     const { w } = await site()
-    const lost = loseKeys(w, ...names)
-    await w.run(pki)
-    assert.match(await found(w), /^fail .*etcd2.* admin access.*11-members/s)
+    const sent = { kind: 'member', address: '10.9.9.9', isUnconfirmed: true } as const
+    writeLocalRecord(w.demo, [...localRecord(w.demo), { ...sent, name: 'etcd1', serial: '4B'.repeat(16) }])
+    assert.equal(await found(w), '')
+    writeLocalRecord(w.demo, [...localRecord(w.demo), { ...sent, name: 'etcd4', serial: '4A'.repeat(16) }])
+    assert.match(await found(w), /^fail .* old etcd4 are not revoked/)
     assert.ok(await w.run(all, ['--dry-run']))
-    await w.run(all)
-    assert.match(w.asked.join(), /Revoke the certificates of the old .*etcd2/)
-    assert.deepEqual([revoked(w), await found(w), await w.run(all, ['--dry-run'])], [lost.sort(), '', 0])
-  })
+    stopAll(w)
+    assert.equal(await found(w), '')
+  },
+)
 
-test('a join that was given up is reported while a member serves, but a killed renewal is not', async () => {
-  const { w } = await site()
-  const sent = { kind: 'member', address: '10.9.9.9', isUnconfirmed: true } as const
-  writeLocalRecord(w.demo, [...localRecord(w.demo), { ...sent, name: 'etcd1', serial: '4B'.repeat(16) }])
-  assert.equal(await found(w), '')
-  writeLocalRecord(w.demo, [...localRecord(w.demo), { ...sent, name: 'etcd4', serial: '4A'.repeat(16) }])
-  assert.match(await found(w), /^fail .* old etcd4 are not revoked/)
-  assert.ok(await w.run(all, ['--dry-run']))
-  stopAll(w)
-  assert.equal(await found(w), '')
-})
+test(
+  'all.ts leaves a member that has left to 11-members, and a short serial number to the operator',
+  slowTest(),
+  async () => {
+    const { w } = await site()
+    const record = w.on('etcd1').files.get(certificateRecord.member)!
+    const before = record.text
+    record.text += `etcd4 10.9.9.9 ${'4A'.repeat(16)}\n`
+    await assert.rejects(w.run(all), { exit: 5, message: /old etcd4 are not revoked/ })
+    assert.deepEqual(revoked(w), [])
 
-test('all.ts leaves a member that has left to 11-members, and a short serial number to the operator', async () => {
-  const { w } = await site()
-  const record = w.on('etcd1').files.get(certificateRecord.member)!
-  const before = record.text
-  record.text += `etcd4 10.9.9.9 ${'4A'.repeat(16)}\n`
-  await assert.rejects(w.run(all), { exit: 5, message: /old etcd4 are not revoked/ })
-  assert.deepEqual(revoked(w), [])
+    for (const { name } of w.demo.members) {
+      const one = w.on(name).files.get(certificateRecord.member)!
+      one.text = `${name === 'etcd1' ? before : one.text!.replace(/^etcd4.*\n/m, '')}etcd4 10.9.9.9 1F\n`
+    }
+    await assert.rejects(w.run(all), { exit: 5, message: /serial numbers are short/ })
+    assert.match(await found(w), /^fail .*refuse 1F from every CA.*--revoke-unlisted/s)
+    await w.run(access, ['--revoke-unlisted'])
+    assert.match(w.asked.join(), /serial number 1F stops working/)
+    assert.deepEqual([revoked(w), await found(w), await w.run(all)], [['1F'], '', 0])
+  },
+)
 
-  for (const { name } of w.demo.members) {
-    const one = w.on(name).files.get(certificateRecord.member)!
-    one.text = `${name === 'etcd1' ? before : one.text!.replace(/^etcd4.*\n/m, '')}etcd4 10.9.9.9 1F\n`
-  }
-  await assert.rejects(w.run(all), { exit: 5, message: /serial numbers are short/ })
-  assert.match(await found(w), /^fail .*refuse 1F from every CA.*--revoke-unlisted/s)
-  await w.run(access, ['--revoke-unlisted'])
-  assert.match(w.asked.join(), /serial number 1F stops working/)
-  assert.deepEqual([revoked(w), await found(w), await w.run(all)], [['1F'], '', 0])
-})
-
-test('a removed load balancer is reported, but a renamed one is not', async () => {
+test('a removed load balancer is reported, but a renamed one is not', slowTest(), async () => {
   const { hooks } = simulatedUsers(() => '')
   const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }'], hooks)
   await w.run(all)
@@ -94,7 +107,7 @@ test('a removed load balancer is reported, but a renamed one is not', async () =
   assert.equal(await found(w), '')
 })
 
-test('an unlisted user is reported until it is listed, or deleted after a question', async () => {
+test('an unlisted user is reported until it is listed, or deleted after a question', slowTest(), async () => {
   const { w, etcd } = await site()
   etcd.on = false
   etcd.users.set('backdoor', ['root']).set('legacy', []).set('--x\ny', [])
@@ -114,19 +127,23 @@ test('an unlisted user is reported until it is listed, or deleted after a questi
   assert.deepEqual([await found(w), await w.run(all, ['--dry-run'])], ['', 0])
 })
 
-test('the user of a revoked client is reported when it comes back, also without an access section', async () => {
-  const { w, etcd } = await site()
-  w.demo.access = TEAMS
-  await w.run(access)
-  await w.run(access, [], { ...w.demo, access: {} })
-  w.demo.access = undefined
-  etcd.users.set('team-a', ['root'])
-  assert.match(await found(w), /^fail removed-client: team-a can still connect/)
-  await w.run(all)
-  assert.deepEqual([[...etcd.users.keys()], await found(w)], [['root'], ''])
-})
+test(
+  'the user of a revoked client is reported when it comes back, also without an access section',
+  slowTest(),
+  async () => {
+    const { w, etcd } = await site()
+    w.demo.access = TEAMS
+    await w.run(access)
+    await w.run(access, [], { ...w.demo, access: {} })
+    w.demo.access = undefined
+    etcd.users.set('team-a', ['root'])
+    assert.match(await found(w), /^fail removed-client: team-a can still connect/)
+    await w.run(all)
+    assert.deepEqual([[...etcd.users.keys()], await found(w)], [['root'], ''])
+  },
+)
 
-test('users or a pki/ that cannot be read do not count as fine', async () => {
+test('users or a pki/ that cannot be read do not count as fine', slowTest(), async () => {
   const { w, etcd } = await site()
   etcd.on = true
   w.failReads((_, script) => script.startsWith('users_and_roles'))

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { slowTest } from '../../simulation/slow.ts'
 import { loaded, usageError, withLines } from './helper.ts'
 
 const withoutWarnings = (text: string) => loaded(text).map(cluster => ({ ...cluster, warnings: [] }))
@@ -80,7 +81,7 @@ test('a replaced block of a merge lends no key to the cluster', () => {
 const lines = (count: number, line: (n: number) => string) =>
   Array.from({ length: count }, (_, n) => line(n)).join('\n')
 
-test('input beyond a limit is refused', () => {
+test('input beyond a limit is refused', slowTest(), () => {
   const nested = (count: number, list: (alias: string) => string) =>
     `x-0: &a0 [x]\n${lines(count, n => `x-${n + 1}: &a${n + 1} [${list(`*a${n}`)}]`)}\nclusters: *a${count}`
   for (const [text, message] of [
@@ -103,7 +104,7 @@ test('input beyond a limit is refused', () => {
     )
 })
 
-test('2,000 clusters can share one anchor', () => {
+test('2,000 clusters can share one anchor', slowTest(), () => {
   const cluster = (n: number) => `  c${n}: { <<: *all, members: { m: 10.${n >> 8}.${n & 255}.1 } }`
   const all = loaded(`x-all: &all { ssh: { user: admin } }\nclusters:\n${lines(2000, cluster)}`)
   assert.deepEqual([all.length, all.at(-1)!.members[0]!.ssh.user], [2000, 'admin'])

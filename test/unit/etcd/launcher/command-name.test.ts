@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { emitter } from '../../../../lib/output/events.ts'
 import { launcher, locatePages } from '../../../../runbooks/etcd/launcher/command-name.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -80,7 +81,7 @@ test('an event gets the path of a page in its sentences, but not in commands and
   )
 })
 
-test('a wrong call of table names its line in the runbook', () => {
+test('a wrong call of table names its line in the runbook', slowTest(), () => {
   writeFileSync(
     join(outside, 'hosts.yaml'),
     'clusters: { demo: { members: { etcd1: 192.0.2.1 }, ssh: { proxyJump: "127.0.0.1:1" } } }',

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { version } from '../../../../runbooks/etcd/launcher/help.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const cwd = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -65,7 +66,7 @@ test('custom scripts run from standard input and from arguments', () => {
 test('the list ends quietly if its reader closes the pipe', () =>
   assert.equal(spawnSync('bin/zx --help | true', { cwd, shell: true, encoding: 'utf8' }).stderr, ''))
 
-test('a name starts its runbook, and never a file or a directory with that name', () => {
+test('a name starts its runbook, and never a file or a directory with that name', slowTest(), () => {
   const here = temporaryFolder()
   for (const name of ['status', 'backup', 'deploy'])
     writeFileSync(join(here, name), 'console.log("the file")')

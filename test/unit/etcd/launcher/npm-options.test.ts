@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { sampleOf } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -46,5 +47,6 @@ const LINES = [
   ['npx --yes zx runbooks/04-cluster.ts --sudo-password-fd 0', /hosts.yaml does not exist/],
 ] as const
 for (const [line, expected] of sampleOf(LINES, 4))
-  test(`${line}: ${expected.source}`, () =>
-    assert.match(spawnSync(line, { cwd, encoding: 'utf8', shell: true }).stderr, expected))
+  test(`${line}: ${expected.source}`, slowTest(), () =>
+    assert.match(spawnSync(line, { cwd, encoding: 'utf8', shell: true }).stderr, expected),
+  )

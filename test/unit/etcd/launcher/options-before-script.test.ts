@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { sampleOf } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -25,16 +26,17 @@ const OPTIONS = ['--dry-run --verbose', '--hosts=a.yaml --limit=etcd1', '--hosts
 
 for (const [name, zx] of Object.entries({ 'bin/zx': OWN, 'a plain zx': PLAIN })) {
   for (const before of sampleOf(OPTIONS, 4))
-    test(`${name} refuses ${before} before the script, and prints the corrected command`, () =>
-      assertCorrected(zx, before, 'runbooks/04-cluster.ts', ' --yes'))
+    test(`${name} refuses ${before} before the script, and prints the corrected command`, slowTest(), () =>
+      assertCorrected(zx, before, 'runbooks/04-cluster.ts', ' --yes'),
+    )
 
-  test(`${name} passes its own options to the runbook if they come after the script`, () => {
+  test(`${name} passes its own options to the runbook if they come after the script`, slowTest(), () => {
     const { status, stderr } = start(zx, 'runbooks/status.ts --verbose --install')
     assert.equal(status, 2)
     assert.match(stderr, /--install is not an option of this runbook/)
   })
 
-  test(`with ${name}, an imported runbook does not run, even if an argument names it`, () => {
+  test(`with ${name}, an imported runbook does not run, even if an argument names it`, slowTest(), () => {
     const script = join(temporaryFolder(), 'mine.ts')
     writeFileSync(script, `import '${root}runbooks/status.ts'\nconsole.log('mine')`)
     writeFileSync(join(script, '../package.json'), '{ "type": "module" }')
@@ -80,8 +82,11 @@ const ZX_LINES = [
   '--eval console.log(argv._) deploy.ts',
 ]
 for (const line of sampleOf(ZX_LINES, 3))
-  test(`a script that is not a runbook runs as with a plain zx: ${line.replace(team, 'DIRECTORY')}`, () =>
-    assert.deepEqual(inTeam(OWN, line), { ...inTeam(PLAIN, line), status: 0 }))
+  test(
+    `a script that is not a runbook runs as with a plain zx: ${line.replace(team, 'DIRECTORY')}`,
+    slowTest(),
+    () => assert.deepEqual(inTeam(OWN, line), { ...inTeam(PLAIN, line), status: 0 }),
+  )
 
 test('--prefer-local does not take the script for its directory', () =>
   assert.match(
@@ -96,7 +101,7 @@ for (const [line, expected] of [
   ['--dry-run runbooks/statsu.ts', 'Did you mean:\nzx runbooks/status.ts\n'],
   ['--install kit.ts', '--install cannot install etcd-runbooks'],
 ] as const)
-  test(`bin/zx refuses ${line}`, () => {
+  test(`bin/zx refuses ${line}`, slowTest(), () => {
     const { status, output } = inTeam(OWN, line)
     assert.equal(status, 2)
     assert.ok(output.includes(expected), output)

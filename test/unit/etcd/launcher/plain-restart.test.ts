@@ -9,6 +9,7 @@ import { etcdService, runbook, sh } from '../../../../runbooks/etcd/index.ts'
 import { stopsEtcd } from '../../../../runbooks/etcd/launcher/plain-restart.ts'
 import { restarted } from '../../runbooks/promises/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started } from '../../simulation/started.ts'
 
 const lines = (text: string) => text.trim().split(/\n */)
@@ -88,7 +89,7 @@ for (const [slip, script] of Object.entries<Script>({
     await run.change('Roll', run.members, restart)
   },
 }))
-  test(`a restart in ${slip} is refused before it runs, also in a dry run`, async () => {
+  test(`a restart in ${slip} is refused before it runs, also in a dry run`, slowTest(), async () => {
     const w = await started()
     w.onRequest((_, { text }) => assert.doesNotMatch(text, /systemctl restart|reboot/))
     for (const words of [[], ['--dry-run']])

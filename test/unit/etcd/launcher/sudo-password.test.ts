@@ -4,6 +4,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOT } from '../../../lab/paths.ts'
 import { localSsh } from '../../lib/ssh/local-ssh.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 /** Each machine asks for a sudo password, and records it. */
 const ssh = `while read -r line && [ "$line" != serve ]; do :; done
@@ -25,7 +26,7 @@ export default runbook(
   async ({ cluster }) => void (await Promise.all(allNodes(cluster).map(cluster.visit))),
 )`
 
-test("A node gets the second line of --sudo-password-fd, and never the members' password", t => {
+test("A node gets the second line of --sudo-password-fd, and never the members' password", slowTest(), t => {
   const { folder: cwd } = localSsh(t, { ssh })
   writeFileSync(`${cwd}/hosts.yaml`, INVENTORY)
   writeFileSync(`${cwd}/package.json`, '{"type":"module"}')

@@ -4,8 +4,9 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOT } from '../../../lab/paths.ts'
 import { localSsh } from '../../lib/ssh/local-ssh.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
-test('the screen shortens the warning about an old etcd, and the report has all of it', t => {
+test('the screen shortens the warning about an old etcd, and the report has all of it', slowTest(), t => {
   const { folder: cwd } = localSsh(t)
   writeFileSync(`${cwd}/ssh`, '#!/bin/sh\necho "No route to host" >&2; exit 255')
   const inventory = 'clusters: { demo: { members: { etcd1: 10.0.9.1 }, etcd: { version: 3.5.30 } } }'

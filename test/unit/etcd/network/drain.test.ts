@@ -6,6 +6,7 @@ import maintenance from '../../../../runbooks/14-maintenance.ts'
 import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { skipWaits } from '../../runbooks/promises/fixture.ts'
 import { killedRuns, moments, rewinding } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started } from '../../simulation/started.ts'
 import { inventory } from './fixture.ts'
 
@@ -57,16 +58,20 @@ const balanced = async ({ readsDown = 0, hashOf = (_name: string): string => '"h
   return { ...w, drained, down, failing, reads, actions, roll: () => w.run(cluster, [], CHANGED) }
 }
 
-test('each member is drained for its restart, and the run waits until HAProxy has it back', async () => {
-  const w = await balanced({ readsDown: 3 })
-  await w.roll()
-  assert.deepEqual(w.actions(), [
-    ...['etcd2 state drain', 'systemctl restart', 'etcd2 state ready'],
-    ...['etcd3 state drain', 'systemctl restart', 'etcd3 state ready'],
-    ...['move-leader', 'etcd1 state drain', 'systemctl restart', 'etcd1 state ready'],
-  ])
-  assert.deepEqual([...w.down.values()], [0, 0, 0])
-})
+test(
+  'each member is drained for its restart, and the run waits until HAProxy has it back',
+  slowTest(),
+  async () => {
+    const w = await balanced({ readsDown: 3 })
+    await w.roll()
+    assert.deepEqual(w.actions(), [
+      ...['etcd2 state drain', 'systemctl restart', 'etcd2 state ready'],
+      ...['etcd3 state drain', 'systemctl restart', 'etcd3 state ready'],
+      ...['move-leader', 'etcd1 state drain', 'systemctl restart', 'etcd1 state ready'],
+    ])
+    assert.deepEqual([...w.down.values()], [0, 0, 0])
+  },
+)
 
 test('a drain does not make a rolling restart read the members again', async () => {
   const w = await balanced()

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 const log = (applied: string) =>
   `echo etcd_server_proposals_applied_total ${applied}; echo etcd_server_proposals_committed_total 2e+06`
@@ -39,7 +40,7 @@ test('the wait ends early if etcd is stuck, or crashes while it loads', async t 
   assert.match((await starting(t, 'exit 1', 100, 'SubState=failed').run(wait)).stderr, /does not stay up/)
 })
 
-test('the database of a survivor is not copied while etcd loads it', async t => {
+test('the database of a survivor is not copied while etcd loads it', slowTest(), async t => {
   const { stderr } = await starting(t, 'exit 1', 5100).run([sh`wait_for_replay etcd 2381 >&2`])
   assert.match(stderr, /etcd is loading its database\n+$/)
 })

@@ -20,6 +20,7 @@ import { adviceText, remarkText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
 import { simulate } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 import { STYLE_NAMES, written } from '../config/fixture.ts'
 
@@ -100,7 +101,7 @@ test('TLS needs certificates, and --plaintext cannot turn it off', async () => {
   assert.match(adviceText(bare?.details.next), /05-pki\.ts/)
 })
 
-test('02-unit leaves a unit to 04-cluster if it needs a restart or other settings', async () => {
+test('02-unit leaves a unit to 04-cluster if it needs a restart or other settings', slowTest(), async () => {
   const inStyle = (style: EtcdStyle) => ({ ...withConfig(), etcd: { ...withConfig().etcd, style } })
   const postponed = async (w: ReturnType<typeof simulate>, style: EtcdStyle) => {
     w.events.length = 0

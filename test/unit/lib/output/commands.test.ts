@@ -7,6 +7,7 @@ import { terminal } from '../../../../lib/output/terminal.ts'
 import { commandLine, quote } from '../../../../lib/util/quote.ts'
 import { anyCodePoint } from '../../simulation/code-points.ts'
 import { installed } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 const shells = installed('dash', 'bash --posix', 'bash', 'busybox sh')
 /** The arguments that a shell passes on, separated by NUL. */
@@ -26,16 +27,20 @@ const any = fc.string({ unit: anyCodePoint, maxLength: 40 }).map(text => text.re
 const words = fc.array(fc.oneof(any, nasty), { minLength: 1, maxLength: 40 })
 
 for (const shell of shells)
-  test(`any words reach the far side of ${shell.join(' ')} byte for byte, also in an assignment`, async () => {
-    await fc.assert(
-      fc.property(words, list => {
-        assert.deepEqual(heard(shell, commandLine(['printf', '%s\\0', ...list])), bytes(list))
-        const text = list.map(word => `x=${quote(word)}; printf '%s\\0' "$x"`).join('\n')
-        assert.deepEqual(heard(shell, text), bytes(list))
-      }),
-      { numRuns: 40 },
-    )
-  })
+  test(
+    `any words reach the far side of ${shell.join(' ')} byte for byte, also in an assignment`,
+    slowTest(),
+    async () => {
+      await fc.assert(
+        fc.property(words, list => {
+          assert.deepEqual(heard(shell, commandLine(['printf', '%s\\0', ...list])), bytes(list))
+          const text = list.map(word => `x=${quote(word)}; printf '%s\\0' "$x"`).join('\n')
+          assert.deepEqual(heard(shell, text), bytes(list))
+        }),
+        { numRuns: 40 },
+      )
+    },
+  )
 
 test('every code unit below 0x3000 survives dash, and shell syntax stays literal', () => {
   const list = Array.from({ length: 0x2fff }, (_, index) => String.fromCodePoint(index + 1))

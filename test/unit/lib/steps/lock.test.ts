@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Connection } from '../../../../lib/ssh/connection.ts'
 import { clusterLock, takeLocks } from '../../../../lib/steps/lock.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 const since = (seconds: number) => new Date(Date.now() - 1000 * seconds).toISOString()
 const NO_WAIT = { run: 0, orphan: 900 }
@@ -99,7 +100,7 @@ test('a refused run that holds a rebooted machine during a slow read does not st
   lock.require('Reboot etcd3')
 })
 
-test('one of two runs wins, although only one reaches the first machine', async () => {
+test('one of two runs wins, although only one reaches the first machine', slowTest(), async () => {
   const holders = new Map<string, string>()
   const machine = (name: string) => ({
     name,

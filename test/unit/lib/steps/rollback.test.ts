@@ -6,6 +6,7 @@ import type { Run } from '../../../../lib/steps/run.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { killed } from '../../simulation/kill.ts'
 import { call, mine, sandbox, sent } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started } from '../../simulation/started.ts'
 
 const put = (path: string, text: string) => call(['put_file', path, ...mine('0640'), sha256(text)], text)
@@ -56,7 +57,7 @@ test('the next run can roll back the unverified change of a killed run', async t
   assert.deepEqual([read('work/unit'), read('work/config')], ['old unit\n', 'old config\n'])
 })
 
-test('a rollback works after a kill at any point', async t => {
+test('a rollback works after a kill at any point', slowTest(), async t => {
   const { killedAnywhere, run, at, read, write } = sandbox(t, KEPT)
   const calls = [keep(at('work/a')), put(at('work/a'), 'unproven\n')]
   const reset = () => {

@@ -8,6 +8,7 @@ import { parse } from 'yaml'
 import { parseOptions } from '../../../../lib/cli/options.ts'
 import jobs from '../../../../runbooks/20-jobs.ts'
 import { ROOT } from '../../../lab/paths.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 const example = (name: string) => readFileSync(`${ROOT}examples/${name}`, 'utf8')
 const folderOf = (t: TestContext) => {
@@ -77,7 +78,7 @@ test('The image does not run as root, and the examples mount the files of ssh fo
     assert.match(example(name), /\/home\/node\/\.ssh/, name)
 })
 
-test('The image has all that its runbooks need', t => {
+test('The image has all that its runbooks need', slowTest(), t => {
   const image = folderOf(t)
   const ignored = readFileSync(`${ROOT}.dockerignore`, 'utf8')
   for (const [, words = ''] of readFileSync(`${ROOT}Dockerfile`, 'utf8').matchAll(/^COPY (.+)$/gm)) {

@@ -8,6 +8,7 @@ import { CLIENTS } from '../../etcd/clients/programs.ts'
 import { TEAMS } from '../../etcd/clients/site.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { commandsOf, killed, sampleOf } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { lose, stopAll } from '../promises/fixture.ts'
 import { withClients } from './with-clients.ts'
 
@@ -86,7 +87,7 @@ for (const words of [RESTORE, ['--from-survivor'], ['--from-survivor', '--withou
     assert.doesNotMatch(w.state(), /open-watches/)
   })
 
-test('a killed restore also applies access when it resumes', async () => {
+test('a killed restore also applies access when it resumes', slowTest(), async () => {
   const count = await commandsOf(await withClients(ACCESS), w => w.restore(RESTORE))
   for (const at of sampleOf([...Array(count).keys()], 9, count - 10)) {
     const w = await withClients(ACCESS)

@@ -7,6 +7,7 @@ import { settings } from '../../etcd/backup/restic/fake-restic.ts'
 import { CLIENTS } from '../../etcd/clients/programs.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { Killed } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { stopAll } from '../promises/fixture.ts'
 import { withClients } from './with-clients.ts'
 
@@ -47,16 +48,20 @@ test('a drill applies access, but changes no client folder, and has no advice fo
   }
 })
 
-test('a restore at an address of the snapshot, without --set-up or restic, or in a cluster with backups has all steps', async () => {
-  for (const [address, words, hasRestic, hasTimer = false] of [
-    ['10.0.0.12', ['--set-up'], true],
-    ['10.9.0.11', [], true],
-    ['10.9.0.11', ['--set-up'], true, true],
-    ['10.9.0.11', ['--set-up'], false],
-  ] as const) {
-    const { w, printed } = await prepared(hasRestic)
-    if (hasTimer) w.write('etcd1', `/etc/systemd/system/${backupTimer}`, '')
-    await w.restore([...savedAt(address), ...words])
-    assert.match(printed(), /Stop Patroni on every replica.*billing.*systemctl restart patroni/)
-  }
-})
+test(
+  'a restore at an address of the snapshot, without --set-up or restic, or in a cluster with backups has all steps',
+  slowTest(),
+  async () => {
+    for (const [address, words, hasRestic, hasTimer = false] of [
+      ['10.0.0.12', ['--set-up'], true],
+      ['10.9.0.11', [], true],
+      ['10.9.0.11', ['--set-up'], true, true],
+      ['10.9.0.11', ['--set-up'], false],
+    ] as const) {
+      const { w, printed } = await prepared(hasRestic)
+      if (hasTimer) w.write('etcd1', `/etc/systemd/system/${backupTimer}`, '')
+      await w.restore([...savedAt(address), ...words])
+      assert.match(printed(), /Stop Patroni on every replica.*billing.*systemctl restart patroni/)
+    }
+  },
+)

@@ -8,6 +8,7 @@ import { cluster } from '../../simulation/cluster-spec.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { shellFunctions } from '../../simulation/sandbox.ts'
 import { Killed } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { restorable } from './restorable.ts'
 
 const { path, manifest } = snapshotOf(0)
@@ -330,7 +331,7 @@ test('no survivor stops if quorum returns while --confirm asks', async () => {
 })
 
 for (const step of ['Stop the survivors', 'Copy the snapshot', 'Disable etcd'])
-  test(`data that returns while --confirm asks “${step}” is copied by the next run`, async () => {
+  test(`data that returns while --confirm asks “${step}” is copied by the next run`, slowTest(), async () => {
     const { w, dataReturns } = oneSurvivorOf(5)
     w.onConfirm(step, dataReturns)
     await assert.rejects(w.restore(['--from-survivor', '--confirm']), { exit: 5, message: /data on etcd2/ })

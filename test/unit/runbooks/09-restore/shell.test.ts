@@ -8,6 +8,7 @@ import { withChecksum } from '../../etcd/backup/fixture.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { asked } from '../../simulation/fake-members.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 const UNIT = 'etcd.service'
 
@@ -160,25 +161,29 @@ test('etcd is killed only if it does not stop in time', async t => {
 })
 
 for (const hadData of [true, false])
-  test(`an exchange is undone from any point and after a kill, ${hadData ? 'with' : 'without'} previous data`, async t => {
-    const { run, at, read, reset, killedAnywhere } = prepare(t)
-    const places = ['restore', 'restore/data', 'data', 'data.before', 'data.given-up']
-    const undo = [call(['undo_exchange', ...places.map(name => at(`work/${name}`))])]
-    for (const renames of [0, 1, 2]) {
-      const arrange = () => {
-        reset()
-        if (!hadData) rmSync(at('work/data'), { recursive: true })
-        else if (renames > 0) renameSync(at('work/data'), at('work/data.before'))
-        if (renames > 1) renameSync(at('work/restore/data'), at('work/data'))
+  test(
+    `an exchange is undone from any point and after a kill, ${hadData ? 'with' : 'without'} previous data`,
+    slowTest(),
+    async t => {
+      const { run, at, read, reset, killedAnywhere } = prepare(t)
+      const places = ['restore', 'restore/data', 'data', 'data.before', 'data.given-up']
+      const undo = [call(['undo_exchange', ...places.map(name => at(`work/${name}`))])]
+      for (const renames of [0, 1, 2]) {
+        const arrange = () => {
+          reset()
+          if (!hadData) rmSync(at('work/data'), { recursive: true })
+          else if (renames > 0) renameSync(at('work/data'), at('work/data.before'))
+          if (renames > 1) renameSync(at('work/restore/data'), at('work/data'))
+        }
+        const killed = await killedAnywhere(arrange, undo, async () => {
+          assert.equal((await run(undo)).code, 0)
+          assert.equal(read('work/data/keys'), hadData ? 'old' : undefined)
+          assert.equal(read('work/data.given-up/keys'), 'new')
+        })
+        assert.ok(killed > 0)
       }
-      const killed = await killedAnywhere(arrange, undo, async () => {
-        assert.equal((await run(undo)).code, 0)
-        assert.equal(read('work/data/keys'), hadData ? 'old' : undefined)
-        assert.equal(read('work/data.given-up/keys'), 'new')
-      })
-      assert.ok(killed > 0)
-    }
-  })
+    },
+  )
 
 test('a stop waits until no process has the database open', async t => {
   const { at, run, stub, read } = sandbox(t)

@@ -29,6 +29,7 @@ import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE_FUNCTIONS, type ShellFunctions } from '../../simulation/machine.ts'
 import { planOf } from '../../simulation/plan.ts'
 import { Killed, type More } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { restorable } from '../09-restore/restorable.ts'
 
@@ -81,35 +82,39 @@ test('one question covers the replacement of a machine and the revocation', asyn
 })
 
 for (const colleague of ['nothing', 'issued', 'revoked'])
-  test(`a revocation survives the loss of all members (by a colleague: ${colleague})`, async () => {
-    const { w, issue, serials, revoked } = await site(temporaryFolder())
-    const { directory } = w.cluster.pki
-    /** A colleague's work leaves no trace in this copy of pki/. */
-    const step = async (name: string, work: () => Promise<unknown>) => {
-      const mine = temporaryFolder()
-      cpSync(directory, mine, { recursive: true })
-      await work()
-      if (name !== colleague) return
-      rmSync(directory, { recursive: true })
-      cpSync(mine, directory, { recursive: true })
-    }
-    const rebuild = (...hosts: typeof w.cluster.members) => {
-      for (const host of hosts) {
-        w.wipe(host.name)
-        w.furnish(host, false)
+  test(
+    `a revocation survives the loss of all members (by a colleague: ${colleague})`,
+    slowTest(),
+    async () => {
+      const { w, issue, serials, revoked } = await site(temporaryFolder())
+      const { directory } = w.cluster.pki
+      /** A colleague's work leaves no trace in this copy of pki/. */
+      const step = async (name: string, work: () => Promise<unknown>) => {
+        const mine = temporaryFolder()
+        cpSync(directory, mine, { recursive: true })
+        await work()
+        if (name !== colleague) return
+        rmSync(directory, { recursive: true })
+        cpSync(mine, directory, { recursive: true })
       }
-      return issue(...hosts.map(({ name }) => name))
-    }
-    const first = serials('etcd2')
-    await step('issued', () => issue('etcd2'))
-    const lost = [...first, ...serials('etcd2')].sort()
-    await rebuild(w.cluster.members[1]!)
-    await step('revoked', () => w.join())
-    if (colleague === 'revoked') await issue()
+      const rebuild = (...hosts: typeof w.cluster.members) => {
+        for (const host of hosts) {
+          w.wipe(host.name)
+          w.furnish(host, false)
+        }
+        return issue(...hosts.map(({ name }) => name))
+      }
+      const first = serials('etcd2')
+      await step('issued', () => issue('etcd2'))
+      const lost = [...first, ...serials('etcd2')].sort()
+      await rebuild(w.cluster.members[1]!)
+      await step('revoked', () => w.join())
+      if (colleague === 'revoked') await issue()
 
-    await rebuild(...w.cluster.members)
-    assert.deepEqual(['etcd1', 'etcd2', 'etcd3'].map(revoked), [lost, lost, lost])
-  })
+      await rebuild(...w.cluster.members)
+      assert.deepEqual(['etcd1', 'etcd2', 'etcd3'].map(revoked), [lost, lost, lost])
+    },
+  )
 
 test('the question about the revocation comes before the first change', async () => {
   const { w } = await site(temporaryFolder())

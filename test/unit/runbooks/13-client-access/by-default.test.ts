@@ -10,6 +10,7 @@ import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
 import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
 import { Killed } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { emptyHosts } from '../promises/fixture.ts'
 import { adopted, daysAgo, reread } from '../ways-in/fixture.ts'
@@ -75,7 +76,7 @@ describe('a new cluster', () => {
   })
 
   for (const command of ['auth enable', 'remove_file', 'etcd-backup.timer'])
-    test(`ends the same after a kill at ${command}`, async () => {
+    test(`ends the same after a kill at ${command}`, slowTest(), async () => {
       const w = empty()
       w.demo.access = TEAMS
       await killAt(w, command)
@@ -96,18 +97,22 @@ describe('a new cluster', () => {
     [undefined, /would lock out the admin: .*admin.pem has no common name/],
     ['member-etcd2', /server certificate of etcd2 has the name of the user member-etcd2/],
   ] as const)
-    test(`is refused before its first change if admin.pem has the common name ${commonName}`, async () => {
-      const { provide, demo } = await adopted()
-      await provide('admin', { commonName, organization: 'admins' })
-      const w = empty()
-      const inventory = reread(w.demo, { from: demo.pki.from, guardPeers: false })
-      await assert.rejects(w.run(all, [], inventory), { exit: 5, message })
-      assert.deepEqual(w.log, [])
-      await prepareHosts(w)
-      w.log.length = 0
-      await assert.rejects(w.run(cluster, [], inventory), { exit: 5, message })
-      assert.deepEqual(w.log, [])
-    })
+    test(
+      `is refused before its first change if admin.pem has the common name ${commonName}`,
+      slowTest(),
+      async () => {
+        const { provide, demo } = await adopted()
+        await provide('admin', { commonName, organization: 'admins' })
+        const w = empty()
+        const inventory = reread(w.demo, { from: demo.pki.from, guardPeers: false })
+        await assert.rejects(w.run(all, [], inventory), { exit: 5, message })
+        assert.deepEqual(w.log, [])
+        await prepareHosts(w)
+        w.log.length = 0
+        await assert.rejects(w.run(cluster, [], inventory), { exit: 5, message })
+        assert.deepEqual(w.log, [])
+      },
+    )
 
   test('is set up although pki.from lacks the certificate of a client, and the run then fails', async () => {
     const { provide, demo } = await adopted()

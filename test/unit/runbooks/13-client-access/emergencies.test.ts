@@ -5,6 +5,7 @@ import pki from '../../../../runbooks/05-pki.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import { CLIENTS } from '../../etcd/clients/programs.ts'
 import { site, TEAMS } from '../../etcd/clients/site.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { skipWaits } from '../promises/fixture.ts'
 
 const RUNNING_PATRONI = {
@@ -28,21 +29,25 @@ for (const [refusal, cause] of CAUSES)
     ['no member serving', 3, false],
     ['one member', 0, true],
   ] as const)
-    test(`the refusal ${refusal} delays no revocation and no nightly renewal with ${outage}`, async t => {
-      const found = await site({ isSingle })
-      const { w, demo, scan, revoked } = found
-      demo.access = { ...CLIENTS, leaked: TEAMS['team-a'] }
-      await w.run(access)
-      skipWaits(t)
-      scan.keys = RUNNING_PATRONI
-      demo.access = { ...CLIENTS }
-      cause(found)
-      for (const machine of [...w.machines.values()].slice(0, stopped)) machine.runs = false
+    test(
+      `the refusal ${refusal} delays no revocation and no nightly renewal with ${outage}`,
+      slowTest(),
+      async t => {
+        const found = await site({ isSingle })
+        const { w, demo, scan, revoked } = found
+        demo.access = { ...CLIENTS, leaked: TEAMS['team-a'] }
+        await w.run(access)
+        skipWaits(t)
+        scan.keys = RUNNING_PATRONI
+        demo.access = { ...CLIENTS }
+        cause(found)
+        for (const machine of [...w.machines.values()].slice(0, stopped)) machine.runs = false
 
-      const words = /paused/.test(refusal.source) ? ['--clients-updated'] : []
-      await assert.rejects(w.run(access, words), {
-        message: stopped === 3 ? /^No member|keys of Kubernetes/ : refusal,
-      })
-      for (const serials of revoked()) assert.equal(serials!.length, 1)
-      await w.run(pki)
-    })
+        const words = /paused/.test(refusal.source) ? ['--clients-updated'] : []
+        await assert.rejects(w.run(access, words), {
+          message: stopped === 3 ? /^No member|keys of Kubernetes/ : refusal,
+        })
+        for (const serials of revoked()) assert.equal(serials!.length, 1)
+        await w.run(pki)
+      },
+    )

@@ -13,6 +13,7 @@ import { findPrefixes } from '../../../../runbooks/etcd/clients/search.ts'
 import { readUsersAndRoles } from '../../../../runbooks/etcd/clients/users.ts'
 import { recordFile } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { simulatedUsers, site } from '../../etcd/clients/site.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { emptyHosts, type Secured } from '../promises/fixture.ts'
 
@@ -91,14 +92,18 @@ const lifeOfClients = async (size: number) => {
   return Object.entries(work)
 }
 
-test('ten times the clients and old certificates cause at most ten times the reads, and no longer scripts', async () => {
-  const [few, many] = [await lifeOfClients(3), await lifeOfClients(30)]
-  for (const [at, [name, { reads, usersInScript }]] of many.entries()) {
-    const limit = 10 * few[at]![1].reads
-    assert.ok(reads > 0 && reads <= limit, `${name}: ${reads} reads, but the limit is ${limit}`)
-    assert.ok(usersInScript <= 25, `${name}: a script has ${usersInScript} users`)
-  }
-})
+test(
+  'ten times the clients and old certificates cause at most ten times the reads, and no longer scripts',
+  slowTest(),
+  async () => {
+    const [few, many] = [await lifeOfClients(3), await lifeOfClients(30)]
+    for (const [at, [name, { reads, usersInScript }]] of many.entries()) {
+      const limit = 10 * few[at]![1].reads
+      assert.ok(reads > 0 && reads <= limit, `${name}: ${reads} reads, but the limit is ${limit}`)
+      assert.ok(usersInScript <= 25, `${name}: a script has ${usersInScript} users`)
+    }
+  },
+)
 
 test('Ctrl-C between two folders keeps their certificates recorded, and the same command adds the rest', async () => {
   const { w, etcd } = await newCluster()

@@ -9,6 +9,7 @@ import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
 import { expiringAt } from '../../etcd/pki/expiry.ts'
 import { DAY } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { emptyHosts, restarted, type Secured } from '../promises/fixture.ts'
 
@@ -33,7 +34,7 @@ const assertRefused = async (w: Secured, expected: RegExp) => {
 const removedInStatus = async (w: Secured) =>
   (await findingsOf(w)).filter(finding => finding.includes('removed-client')).join()
 
-test('all.ts adds, changes and revokes clients, and asks before it revokes', async () => {
+test('all.ts adds, changes and revokes clients, and asks before it revokes', slowTest(), async () => {
   const { w, etcd } = await listing()
   await w.run(access)
   w.demo.access = { reports: { ...TEAMS.reports, read: ['/shop/'] }, shop: TEAMS['team-a'] }
@@ -58,44 +59,52 @@ test('all.ts adds, changes and revokes clients, and asks before it revokes', asy
   assert.deepEqual([[...etcd.users.keys()], etcd.on], [['root'], true])
 })
 
-test('a replaced certificate fails the drift job in its last 30 days, until its successor is handed out', async () => {
-  const { w } = await listing()
-  await w.run(access)
-  const { directory } = w.demo.pki
-  const file = `${directory}/access/reports/reports.crt`
-  const renewWithDaysLeft = async (days: number) => {
-    const end = new Date(Date.now() + (days + 0.5) * DAY)
-    writeFileSync(file, expiringAt(readFileSync(file, 'utf8'), `${directory}/client-ca.key`, end))
-    assert.ok(await w.run(all))
-  }
-  await renewWithDaysLeft(30)
-  assert.equal(await w.run(all, ['--dry-run']), 0)
-
-  // The marker file of one renewal does not count for the next.
-  for (const days of [20, 29]) {
-    await renewWithDaysLeft(days)
-    const { exit, message, details }: Problem = await w.run(all, ['--dry-run']).catch(error => error)
-    assert.deepEqual(
-      [exit, message],
-      [1, `The client reports may still use its old certificate, which expires in ${days} days`],
-    )
-    await w.run(access, /--handed-out \S+/.exec(adviceText(details.next))![0].split(' '))
+test(
+  'a replaced certificate fails the drift job in its last 30 days, until its successor is handed out',
+  slowTest(),
+  async () => {
+    const { w } = await listing()
+    await w.run(access)
+    const { directory } = w.demo.pki
+    const file = `${directory}/access/reports/reports.crt`
+    const renewWithDaysLeft = async (days: number) => {
+      const end = new Date(Date.now() + (days + 0.5) * DAY)
+      writeFileSync(file, expiringAt(readFileSync(file, 'utf8'), `${directory}/client-ca.key`, end))
+      assert.ok(await w.run(all))
+    }
+    await renewWithDaysLeft(30)
     assert.equal(await w.run(all, ['--dry-run']), 0)
-  }
-})
 
-test('a revocation that has not reached every member is reported, and all.ts finishes it', async () => {
-  const { w } = await listing()
-  await w.run(access)
-  w.demo.access = undefined
-  moveToRevoked(w.demo, Object.keys(TEAMS))
-  assert.match(await removedInStatus(w), /reports and team-a/)
-  assert.ok(await w.run(all, ['--dry-run']))
-  await w.run(access, ['--limit', 'etcd1,etcd2'])
-  assert.match(await removedInStatus(w), /reports and team-a/)
-  await w.run(all)
-  assert.deepEqual([await removedInStatus(w), await w.run(access)], ['', 0])
-})
+    // The marker file of one renewal does not count for the next.
+    for (const days of [20, 29]) {
+      await renewWithDaysLeft(days)
+      const { exit, message, details }: Problem = await w.run(all, ['--dry-run']).catch(error => error)
+      assert.deepEqual(
+        [exit, message],
+        [1, `The client reports may still use its old certificate, which expires in ${days} days`],
+      )
+      await w.run(access, /--handed-out \S+/.exec(adviceText(details.next))![0].split(' '))
+      assert.equal(await w.run(all, ['--dry-run']), 0)
+    }
+  },
+)
+
+test(
+  'a revocation that has not reached every member is reported, and all.ts finishes it',
+  slowTest(),
+  async () => {
+    const { w } = await listing()
+    await w.run(access)
+    w.demo.access = undefined
+    moveToRevoked(w.demo, Object.keys(TEAMS))
+    assert.match(await removedInStatus(w), /reports and team-a/)
+    assert.ok(await w.run(all, ['--dry-run']))
+    await w.run(access, ['--limit', 'etcd1,etcd2'])
+    assert.match(await removedInStatus(w), /reports and team-a/)
+    await w.run(all)
+    assert.deepEqual([await removedInStatus(w), await w.run(access)], ['', 0])
+  },
+)
 
 test('status names a removed client without a readable pki/, but not a revoked client', async () => {
   const { w } = await listing()
@@ -111,18 +120,22 @@ test('status names a removed client without a readable pki/, but not a revoked c
   assert.match(await removedInStatus(w), /^fail (?!.*team-a).*reports can still connect/s)
 })
 
-test('all.ts sets up the first clients of an existing cluster, but leaves its authentication, and names the next step', async () => {
-  const { w, etcd } = await listing()
-  w.demo.authentication = false
-  await w.run(all)
-  assert.deepEqual([...etcd.users.keys()], ['root', 'team-a', 'reports'])
-  assert.equal(await w.run(all), 0)
+test(
+  'all.ts sets up the first clients of an existing cluster, but leaves its authentication, and names the next step',
+  slowTest(),
+  async () => {
+    const { w, etcd } = await listing()
+    w.demo.authentication = false
+    await w.run(all)
+    assert.deepEqual([...etcd.users.keys()], ['root', 'team-a', 'reports'])
+    assert.equal(await w.run(all), 0)
 
-  w.demo.authentication = true
-  await assertRefused(w, /Authentication is off.*13-client-access/s)
-  assert.equal(etcd.on, false)
+    w.demo.authentication = true
+    await assertRefused(w, /Authentication is off.*13-client-access/s)
+    assert.equal(etcd.on, false)
 
-  await w.run(access)
-  w.demo.authentication = false
-  await assertRefused(w, /Authentication is on.*docs\/clients.md/s)
-})
+    await w.run(access)
+    w.demo.authentication = false
+    await assertRefused(w, /Authentication is on.*docs\/clients.md/s)
+  },
+)

@@ -5,6 +5,7 @@ import access from '../../../../runbooks/13-client-access.ts'
 import type { Access } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { site } from '../../etcd/clients/site.ts'
 import { Killed } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { findingsOf } from '../guards/fixture.ts'
 
 const may = (rights: Partial<Access>): Access => ({ write: [], read: [], all: false, ...rights })
@@ -76,25 +77,29 @@ test('the switch to authentication, a new password and a deleted user end open w
   assert.equal(w.log.filter(line => line.includes('close_connections')).length, 3)
 })
 
-test('after a kill at any point, status fails until the next run has ended the watches', async () => {
-  const found = await siteWith(WRITES)
-  const { w, demo, etcd } = found
-  const [reset, roles] = [w.savepoint(), structuredClone(etcd.roles)]
-  demo.access = { app: NARROW }
-  for (let commands = 0, isKilled = true; isKilled; commands += 2) {
-    reset()
-    etcd.roles = structuredClone(roles)
-    w.killAfter(commands)
-    isKilled = await w.run(access).then(
-      () => false,
-      error => error instanceof Killed,
-    )
-    w.killAfter(Number.POSITIVE_INFINITY)
-    assert.equal(Boolean(await reported(found)), isKilled)
-    await w.run(access)
-    assert.deepEqual([[...new Set(closed(found))], await reported(found)], [ALL, ''])
-  }
-})
+test(
+  'after a kill at any point, status fails until the next run has ended the watches',
+  slowTest(),
+  async () => {
+    const found = await siteWith(WRITES)
+    const { w, demo, etcd } = found
+    const [reset, roles] = [w.savepoint(), structuredClone(etcd.roles)]
+    demo.access = { app: NARROW }
+    for (let commands = 0, isKilled = true; isKilled; commands += 2) {
+      reset()
+      etcd.roles = structuredClone(roles)
+      w.killAfter(commands)
+      isKilled = await w.run(access).then(
+        () => false,
+        error => error instanceof Killed,
+      )
+      w.killAfter(Number.POSITIVE_INFINITY)
+      assert.equal(Boolean(await reported(found)), isKilled)
+      await w.run(access)
+      assert.deepEqual([[...new Set(closed(found))], await reported(found)], [ALL, ''])
+    }
+  },
+)
 
 test('a member that a run has left out ends its watches in the next run', async () => {
   const found = await siteWith(WRITES)

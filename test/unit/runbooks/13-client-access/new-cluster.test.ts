@@ -5,6 +5,7 @@ import all from '../../../../runbooks/all.ts'
 import { backupTimer } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
 import { Killed } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { emptyHosts } from '../promises/fixture.ts'
 
 /** A cluster with clients and authentication that has lost all its data. */
@@ -24,16 +25,20 @@ const lost = async () => {
 }
 
 for (const runbook of [all, cluster])
-  test(`${runbook.name} --new-cluster switches authentication on, and its one question says so`, async () => {
-    const { w, etcd } = await lost()
-    await w.run(runbook, ['--new-cluster'])
-    assert.deepEqual([etcd.on, [...etcd.users.keys()]], [true, ['root', 'team-a', 'reports']])
-    assert.deepEqual(
-      w.asked.map(question => /authentication is switched on/.test(question)),
-      [true],
-    )
-    assert.doesNotMatch(JSON.stringify(w.events), /"13-client-access","args"/)
-  })
+  test(
+    `${runbook.name} --new-cluster switches authentication on, and its one question says so`,
+    slowTest(),
+    async () => {
+      const { w, etcd } = await lost()
+      await w.run(runbook, ['--new-cluster'])
+      assert.deepEqual([etcd.on, [...etcd.users.keys()]], [true, ['root', 'team-a', 'reports']])
+      assert.deepEqual(
+        w.asked.map(question => /authentication is switched on/.test(question)),
+        [true],
+      )
+      assert.doesNotMatch(JSON.stringify(w.events), /"13-client-access","args"/)
+    },
+  )
 
 test('a killed --new-cluster applies access when it resumes, also without the option', async () => {
   const { w, etcd } = await lost()
@@ -45,17 +50,21 @@ test('a killed --new-cluster applies access when it resumes, also without the op
   assert.ok(etcd.on)
 })
 
-test('a client that has no folder yet does not keep authentication off, and all.ts also sets it up', async () => {
-  for (const [runbook, users] of [
-    [cluster, ['root', 'team-a', 'reports']],
-    [all, ['root', 'team-a', 'reports', 'crm']],
-  ] as const) {
-    const { w, etcd } = await lost()
-    w.demo.access = { ...TEAMS, crm: TEAMS.reports }
-    await w.run(runbook, ['--new-cluster'])
-    assert.deepEqual([etcd.on, [...etcd.users.keys()]], [true, users])
-  }
-})
+test(
+  'a client that has no folder yet does not keep authentication off, and all.ts also sets it up',
+  slowTest(),
+  async () => {
+    for (const [runbook, users] of [
+      [cluster, ['root', 'team-a', 'reports']],
+      [all, ['root', 'team-a', 'reports', 'crm']],
+    ] as const) {
+      const { w, etcd } = await lost()
+      w.demo.access = { ...TEAMS, crm: TEAMS.reports }
+      await w.run(runbook, ['--new-cluster'])
+      assert.deepEqual([etcd.on, [...etcd.users.keys()]], [true, users])
+    }
+  },
+)
 
 test('the clients of a lost cluster have their users before the switch, and their earlier watches end', async () => {
   const { w } = await lost()

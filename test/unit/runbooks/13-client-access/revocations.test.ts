@@ -12,6 +12,7 @@ import { revokedLocally } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { revoke } from '../../../../runbooks/etcd/service/revoke.ts'
 import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { secured } from '../promises/fixture.ts'
@@ -53,26 +54,30 @@ const site = async () => {
 }
 
 for (const hasFolders of [true, false])
-  test(`a revocation covers the earlier certificates ${hasFolders ? 'with' : 'without'} their folders, but no later one`, async () => {
-    const { w, current, renew, copyToRevoked, deleteReplacedFolders, revoked } = await site()
-    const certificates = [current(), await renew()]
-    await w.run(rotate, ['--ca', 'client'])
-    certificates.push(current())
-    const ofHosts = revoked()
-    const expected = [...ofHosts, ...serialsOf(...certificates)].sort()
-    assert.equal(new Set(expected).size, ofHosts.length + 3)
-    if (!hasFolders) deleteReplacedFolders()
-    copyToRevoked(current())
-    const saved = revokedLocally(w.demo)
-    assert.ok(await w.run(access, ['--dry-run']))
-    assert.deepEqual(revokedLocally(w.demo), saved)
-    await w.run(access)
-    assert.deepEqual([revoked(), w.asked], [expected, []])
+  test(
+    `a revocation covers the earlier certificates ${hasFolders ? 'with' : 'without'} their folders, but no later one`,
+    slowTest(),
+    async () => {
+      const { w, current, renew, copyToRevoked, deleteReplacedFolders, revoked } = await site()
+      const certificates = [current(), await renew()]
+      await w.run(rotate, ['--ca', 'client'])
+      certificates.push(current())
+      const ofHosts = revoked()
+      const expected = [...ofHosts, ...serialsOf(...certificates)].sort()
+      assert.equal(new Set(expected).size, ofHosts.length + 3)
+      if (!hasFolders) deleteReplacedFolders()
+      copyToRevoked(current())
+      const saved = revokedLocally(w.demo)
+      assert.ok(await w.run(access, ['--dry-run']))
+      assert.deepEqual(revokedLocally(w.demo), saved)
+      await w.run(access)
+      assert.deepEqual([revoked(), w.asked], [expected, []])
 
-    await renew()
-    deleteReplacedFolders()
-    assert.deepEqual([await w.run(access), revoked()], [0, expected])
-  })
+      await renew()
+      deleteReplacedFolders()
+      assert.deepEqual([await w.run(access), revoked()], [0, expected])
+    },
+  )
 
 test('a renewal job between the copy and the revocation hides no earlier certificate', async () => {
   const { w, current, renew, copyToRevoked, deleteReplacedFolders, revoked } = await site()
@@ -123,50 +128,61 @@ test('status reports a revocation that has left an earlier certificate valid, an
 })
 
 for (const runbook of [access, all])
-  test(`${runbook.name} revokes the earlier certificates of a member with its leaked admin certificate`, async () => {
-    const { w, copyToRevoked, revoked, failures } = await site()
-    const installed = () =>
-      (['client', 'server', 'peer'] as const).map(
-        use => w.on('etcd2').files.get(pair(use).certificate)!.text!,
+  test(
+    `${runbook.name} revokes the earlier certificates of a member with its leaked admin certificate`,
+    slowTest(),
+    async () => {
+      const { w, copyToRevoked, revoked, failures } = await site()
+      const installed = () =>
+        (['client', 'server', 'peer'] as const).map(
+          use => w.on('etcd2').files.get(pair(use).certificate)!.text!,
+        )
+      const replace = async () => {
+        const before = installed()
+        for (const use of ['client', 'server', 'peer'] as const)
+          w.on('etcd2').files.delete(`${pair(use).directory}/.sums`)
+        await w.run(pki)
+        return before
+      }
+      const [first, second] = [await replace(), await replace()]
+      copyToRevoked(second[0]!)
+      // 13-client-access leaves a stopped member stopped.
+      w.on('etcd2').runs = runbook === all
+      await w.run(runbook)
+      w.on('etcd2').runs = true
+      assert.match(w.asked.join(), /etcd2/)
+      await replace()
+      assert.deepEqual(
+        [await w.run(all), revoked(), await failures()],
+        [0, serialsOf(...first, ...second), ''],
       )
-    const replace = async () => {
-      const before = installed()
-      for (const use of ['client', 'server', 'peer'] as const)
-        w.on('etcd2').files.delete(`${pair(use).directory}/.sums`)
-      await w.run(pki)
-      return before
-    }
-    const [first, second] = [await replace(), await replace()]
-    copyToRevoked(second[0]!)
-    // 13-client-access leaves a stopped member stopped.
-    w.on('etcd2').runs = runbook === all
-    await w.run(runbook)
-    w.on('etcd2').runs = true
-    assert.match(w.asked.join(), /etcd2/)
-    await replace()
-    assert.deepEqual([await w.run(all), revoked(), await failures()], [0, serialsOf(...first, ...second), ''])
-  })
+    },
+  )
 
-test('with an old inventory, --yes revokes no client and asks nothing, but renews the other folders', async () => {
-  const { w, etcd, directory, current, renew, copyToRevoked, revoked } = await site()
-  const leaked = current()
-  copyToRevoked(leaked)
-  await w.run(access)
-  await renew()
-  w.demo.access = { 'team-a': TEAMS['team-a'] }
-  for (const runbook of [access, all]) {
-    rmSync(`${directory}/access/team-a/team-a.key`)
-    const { exit, message, details } = await w.run(runbook, ['--yes']).catch(problem => problem)
-    assert.deepEqual([exit, message], [5, 'Not revoking reports: the inventory may be old'])
-    assert.match(adviceText(details.next), /git pull.*13-client-access\S*$/s)
-    assert.deepEqual([w.asked, revoked(), etcd.users.has('reports')], [[], serialsOf(leaked), true])
-    assert.ok(existsSync(`${directory}/access/team-a/team-a.key`))
-  }
-  w.closeTerminal()
-  await assert.rejects(w.run(all), { exit: 2, message: /Type demo to continue/ })
-  await w.run(all, ['--yes', '--confirm-cluster', 'demo'])
-  assert.deepEqual([revoked().length, etcd.users.has('reports')], [3, false])
-})
+test(
+  'with an old inventory, --yes revokes no client and asks nothing, but renews the other folders',
+  slowTest(),
+  async () => {
+    const { w, etcd, directory, current, renew, copyToRevoked, revoked } = await site()
+    const leaked = current()
+    copyToRevoked(leaked)
+    await w.run(access)
+    await renew()
+    w.demo.access = { 'team-a': TEAMS['team-a'] }
+    for (const runbook of [access, all]) {
+      rmSync(`${directory}/access/team-a/team-a.key`)
+      const { exit, message, details } = await w.run(runbook, ['--yes']).catch(problem => problem)
+      assert.deepEqual([exit, message], [5, 'Not revoking reports: the inventory may be old'])
+      assert.match(adviceText(details.next), /git pull.*13-client-access\S*$/s)
+      assert.deepEqual([w.asked, revoked(), etcd.users.has('reports')], [[], serialsOf(leaked), true])
+      assert.ok(existsSync(`${directory}/access/team-a/team-a.key`))
+    }
+    w.closeTerminal()
+    await assert.rejects(w.run(all), { exit: 2, message: /Type demo to continue/ })
+    await w.run(all, ['--yes', '--confirm-cluster', 'demo'])
+    assert.deepEqual([revoked().length, etcd.users.has('reports')], [3, false])
+  },
+)
 
 test('the old password of root is reported until --revoke-unlisted has asked, and discarded it', async () => {
   const { w, passwords, failures } = await site()

@@ -7,6 +7,7 @@ import all from '../../../../runbooks/all.ts'
 import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { emptyHosts, withEtcd } from '../promises/fixture.ts'
 import { clusterWith } from './fixture.ts'
 
@@ -31,7 +32,7 @@ for (const [key, edit, lines] of [
   ['haproxy.port', newHaproxyPort, ['loadBalancers: { lb1: 10.0.0.21 }']],
   ['address', newAddress, []],
 ] as const)
-  test(`client folders get a new ${key} only after the cluster has it`, async () => {
+  test(`client folders get a new ${key} only after the cluster has it`, slowTest(), async () => {
     const w = await withClients(...lines)
     const settings = () => readFileSync(`${clientFolders(w.demo)[0]!.path}/etcdctl.env`, 'utf8')
     const before = settings()

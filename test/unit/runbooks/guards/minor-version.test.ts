@@ -8,6 +8,7 @@ import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts
 import { configFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { DEFAULT_VERSION } from '../../../../runbooks/etcd/inventory/releases.ts'
 import { loaded, withLines } from '../../etcd/inventory/helper.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { edited, type Secured, withEtcd } from '../promises/fixture.ts'
 import { findingsOf, freshCluster, refusal } from './fixture.ts'
@@ -38,16 +39,20 @@ const halfUpgraded = async () => {
 }
 
 for (const lost of [[], [unitFile]])
-  test(`01, 02 and 04 do not upgrade a stopped cluster${lost.length ? ' that lacks a unit' : ''}`, async () => {
-    const w = await freshCluster()
-    stop(w)
-    removeFiles(w, 'etcd2', ...lost)
-    for (const book of [install, unit]) await w.run(book, [], newer(w))
-    assert.match(JSON.stringify(w.events), /etcd2 keeps etcd 3\.6/)
-    assert.match(await refusal(w, cluster, [], newer(w)), /has the data of etcd 3\.6/)
-    await w.run(all)
-    assert.deepEqual(minors(w), ['3.6', '3.6', '3.6'])
-  })
+  test(
+    `01, 02 and 04 do not upgrade a stopped cluster${lost.length ? ' that lacks a unit' : ''}`,
+    slowTest(),
+    async () => {
+      const w = await freshCluster()
+      stop(w)
+      removeFiles(w, 'etcd2', ...lost)
+      for (const book of [install, unit]) await w.run(book, [], newer(w))
+      assert.match(JSON.stringify(w.events), /etcd2 keeps etcd 3\.6/)
+      assert.match(await refusal(w, cluster, [], newer(w)), /has the data of etcd 3\.6/)
+      await w.run(all)
+      assert.deepEqual(minors(w), ['3.6', '3.6', '3.6'])
+    },
+  )
 
 for (const book of [cluster, all])
   for (const [stopped, isNewer] of [
@@ -55,14 +60,18 @@ for (const book of [cluster, all])
     [ALL, false],
     [['etcd3'], true],
   ] as const)
-    test(`with the ${isNewer ? 'new' : 'old'} version, ${book.name} starts ${stopped} and leaves an upgrade half done`, async () => {
-      const w = await halfUpgraded()
-      stop(w, [...stopped])
-      const inventory = edited(isNewer ? newer(w) : w.demo)
-      await assert.rejects(w.run(book, [], inventory), { exit: 5, message: /^An upgrade is not finished/ })
-      assert.deepEqual(minors(w), ['3.7', '3.7', '3.6'])
-      assert.doesNotMatch(w.on(isNewer ? 'etcd3' : 'etcd1').files.get(configFile)!.text!, /count: 5000/)
-    })
+    test(
+      `with the ${isNewer ? 'new' : 'old'} version, ${book.name} starts ${stopped} and leaves an upgrade half done`,
+      slowTest(),
+      async () => {
+        const w = await halfUpgraded()
+        stop(w, [...stopped])
+        const inventory = edited(isNewer ? newer(w) : w.demo)
+        await assert.rejects(w.run(book, [], inventory), { exit: 5, message: /^An upgrade is not finished/ })
+        assert.deepEqual(minors(w), ['3.7', '3.7', '3.6'])
+        assert.doesNotMatch(w.on(isNewer ? 'etcd3' : 'etcd1').files.get(configFile)!.text!, /count: 5000/)
+      },
+    )
 
 test('status reports a half-done upgrade of stopped members', async () => {
   const w = await halfUpgraded()

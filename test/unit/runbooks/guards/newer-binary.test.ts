@@ -4,6 +4,7 @@ import install from '../../../../runbooks/01-install.ts'
 import upgrade from '../../../../runbooks/10-upgrade.ts'
 import all from '../../../../runbooks/all.ts'
 import { put } from '../../simulation/machine.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { type Secured, secured, withEtcd } from '../promises/fixture.ts'
 
 const [OLD, NEW] = ['3.6.14', '3.6.17']
@@ -23,7 +24,7 @@ for (const [version, message] of [
   ['3.7.1', /^An upgrade is not finished/],
 ] as const)
   for (const book of [install, all])
-    test(`${book.name} refuses a binary of ${version} before its first change`, async () => {
+    test(`${book.name} refuses a binary of ${version} before its first change`, slowTest(), async () => {
       const w = await upgradedByHand(version)
       w.on('etcd1').files.delete('/etc/profile.d/etcd.sh')
       for (const words of [['--dry-run'], []]) await assert.rejects(w.run(book, words), { exit: 5, message })
@@ -43,7 +44,7 @@ test('all.ts still starts a stopped member, and leaves the newer binary', async 
   assert.deepEqual([w.on('etcd3').runs, keepsBinary(w)], [true, true])
 })
 
-test('both ways of the advice end the refusal', async () => {
+test('both ways of the advice end the refusal', slowTest(), async () => {
   const w = await upgradedByHand()
   const rewind = w.savepoint()
   const versions = () => w.demo.members.map(({ name }) => w.on(name).version)

@@ -8,6 +8,7 @@ import { assertRecovered } from '../../../reliability/disasters/simulated/disast
 import { NEXT_VERSION } from '../../../reliability/disasters/simulated/hosts.ts'
 import { sampleOf } from '../../simulation/kill.ts'
 import { Killed } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { edited, skipWaits, withEtcd } from '../promises/fixture.ts'
 import { clusterWithRaft, operatorOf, type World } from './operator.ts'
 import { ALL, loseData, STATES, stop, unmount } from './states.ts'
@@ -182,7 +183,7 @@ const sample = sampleOf(PAIRS, 45)
 for (const { title, cause, strike } of PAIRS.filter(
   pair => sample.includes(pair) || FORMER_CIRCLES.includes(pair.title),
 ))
-  test(`the advice ends with a healthy cluster: ${title}`, async t => {
+  test(`the advice ends with a healthy cluster: ${title}`, slowTest(), async t => {
     skipWaits(t)
     const w = await clusterWithRaft()
     const given = await cause(w)

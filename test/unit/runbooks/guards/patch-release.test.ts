@@ -16,6 +16,7 @@ import { requireArchive } from '../../../../runbooks/etcd/install/release.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { DEFAULT_VERSION } from '../../../../runbooks/etcd/inventory/releases.ts'
 import { loaded, withLines } from '../../etcd/inventory/helper.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { edited, restarted, secured } from '../promises/fixture.ts'
 import { findingsOf } from './fixture.ts'
@@ -42,7 +43,7 @@ const assertUpgraded = (w: Pending) =>
   assert.deepEqual(w.versions(), [DEFAULT_VERSION, DEFAULT_VERSION, DEFAULT_VERSION])
 
 for (const [cause, lines] of Object.entries(INVENTORIES)) {
-  test(`${cause} does not stop renewals, backups or maintenance`, async () => {
+  test(`${cause} does not stop renewals, backups or maintenance`, slowTest(), async () => {
     const w = await pending(lines)
     for (const book of [pki, tls, backup, monitoring]) await w.run(book, [], w.newer)
     await w.run(backup, ['--now'], w.newer)
@@ -54,20 +55,24 @@ for (const [cause, lines] of Object.entries(INVENTORIES)) {
     assert.match((await findingsOf(w, w.newer)).join(), /warn version: .*etcd1 runs 3\.7\.1.*all\.ts/s)
   })
 
-  test(`despite ${cause}, 04-cluster starts members, and changes their settings during NOSPACE`, async () => {
-    const w = await pending(lines)
-    for (const stopped of [['etcd3'], ALL]) {
-      stop(w, [...stopped])
-      await w.run(cluster, [], w.newer)
-    }
-    w.fill()
-    await assert.rejects(w.run(cluster, [], edited(w.newer)), { message: /NOSPACE alarm is still set/ })
-    assert.equal(restarted(w).length, 3)
-    assertKept(w)
-  })
+  test(
+    `despite ${cause}, 04-cluster starts members, and changes their settings during NOSPACE`,
+    slowTest(),
+    async () => {
+      const w = await pending(lines)
+      for (const stopped of [['etcd3'], ALL]) {
+        stop(w, [...stopped])
+        await w.run(cluster, [], w.newer)
+      }
+      w.fill()
+      await assert.rejects(w.run(cluster, [], edited(w.newer)), { message: /NOSPACE alarm is still set/ })
+      assert.equal(restarted(w).length, 3)
+      assertKept(w)
+    },
+  )
 
   for (const book of [all, upgrade])
-    test(`${book.name} installs ${cause}`, async () => {
+    test(`${book.name} installs ${cause}`, slowTest(), async () => {
       const w = await pending(lines)
       assert.ok(await w.run(book, ['--dry-run'], w.newer))
       await w.run(book, [], w.newer)

@@ -5,6 +5,7 @@ import type { Settings } from '../../../reliability/features/world.ts'
 import { commandsOf, sampleOf } from '../../simulation/kill.ts'
 import { breakAnyway, rejectNewFiles, UNITS } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, assertUnharmed, type NodeName, SETTINGS, type Site, siteAt } from './fixture.ts'
 
 import { billingOn, CERTIFICATE, failsStatus, isRevoked, lockedOut, NAME, PG_CERTIFICATE } from './logins.ts'
@@ -26,7 +27,7 @@ const CHANGES: Change[] = [
 ]
 
 for (const [title, start, edit, removed] of CHANGES)
-  test(`${title} locks no node out, also after a kill at each command`, async () => {
+  test(`${title} locks no node out, also after a kill at each command`, slowTest(), async () => {
     const others = (s: Site) => lockedOut(s).filter(name => name !== removed)
     const whole = await start()
     const isNew = !whole.users.etcd.on

@@ -4,6 +4,7 @@ import { parseEnvironment, parseYaml } from '../../../../runbooks/etcd/config/fo
 import { commandsOf, sampleOf } from '../../simulation/kill.ts'
 import { isActive, rejectNewFiles, UNITS, writeFile } from '../../simulation/nodes.ts'
 import { PATRONI_FILE, VIP_FILE } from '../../simulation/patroni.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, ADDRESSES, assertUnharmed, IN_PAUSE, type NodeName, type Site, siteAt } from './fixture.ts'
 
 const ONE_YEAR = { 'pki.leafDays': 365 }
@@ -12,7 +13,7 @@ const hasCertificate = (s: Site, name: NodeName) =>
   s.textOn(name, CERTIFICATE) === s.inFolder('billing', 'billing.crt')
 
 describe('A delivery', () => {
-  test("gives a node only its client's files, and only the owner can read the key", async () => {
+  test("gives a node only its client's files, and only the owner can read the key", slowTest(), async () => {
     const s = await siteAt()
     const filesOn = (name: NodeName) =>
       [...s.on(name).files]
@@ -60,29 +61,33 @@ describe('A delivery', () => {
     assert.doesNotMatch(JSON.stringify(s.w.events), /Hand out|handed-out/)
   })
 
-  test('restarts Patroni in a pause for a new password, the replica first. A dry run shows that', async () => {
-    const s = await siteAt()
-    s.newPassword()
-    const before = s.w.state()
-    await s.run(`${ACCESS} --dry-run`)
-    assert.deepEqual([s.w.state(), s.w.log], [before, []])
-    const plan = JSON.stringify(s.w.events)
-    assert.match(
-      plan,
-      /Pause Patroni.*10\.0\.0\.43.*update etcd3\.username and etcd3\.password.*systemctl restart patroni@17-main/,
-    )
+  test(
+    'restarts Patroni in a pause for a new password, the replica first. A dry run shows that',
+    slowTest(),
+    async () => {
+      const s = await siteAt()
+      s.newPassword()
+      const before = s.w.state()
+      await s.run(`${ACCESS} --dry-run`)
+      assert.deepEqual([s.w.state(), s.w.log], [before, []])
+      const plan = JSON.stringify(s.w.events)
+      assert.match(
+        plan,
+        /Pause Patroni.*10\.0\.0\.43.*update etcd3\.username and etcd3\.password.*systemctl restart patroni@17-main/,
+      )
 
-    await s.run(ACCESS)
-    const restarts = IN_PAUSE.slice(1, -1)
-    assert.deepEqual(s.actions(/user (add pg\+next|delete \S+)/), [
-      ...['user add pg+next', 'txn', ...restarts],
-      ...['user delete pg', ...restarts, 'user delete pg+next', 'txn'],
-    ])
-    assert.doesNotMatch(plan + JSON.stringify([s.w.events, s.w.scripts]), /another-password/)
-    assertUnharmed(s)
-  })
+      await s.run(ACCESS)
+      const restarts = IN_PAUSE.slice(1, -1)
+      assert.deepEqual(s.actions(/user (add pg\+next|delete \S+)/), [
+        ...['user add pg+next', 'txn', ...restarts],
+        ...['user delete pg', ...restarts, 'user delete pg+next', 'txn'],
+      ])
+      assert.doesNotMatch(plan + JSON.stringify([s.w.events, s.w.scripts]), /another-password/)
+      assertUnharmed(s)
+    },
+  )
 
-  test('rolls a failed node back, and goes on only with the other clients', async () => {
+  test('rolls a failed node back, and goes on only with the other clients', slowTest(), async () => {
     const s = await siteAt()
     const old = s.textOn('app1', CERTIFICATE)
     rejectNewFiles(s.on('app1'))
@@ -123,7 +128,7 @@ describe('A delivery', () => {
     assert.ok(hasCertificate(s, 'app1') && !isActive(s.on('app1'), UNITS.billing))
   })
 
-  test('resumes after a kill at each command', async () => {
+  test('resumes after a kill at each command', slowTest(), async () => {
     const prepare = async () => {
       const s = await siteAt()
       s.newPassword()

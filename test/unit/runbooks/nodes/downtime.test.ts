@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, assertUnharmed, newSite, SETTINGS, type Site, siteAt } from './fixture.ts'
 
 const STOP = /restart(?= etcd\.service)|(?<=systemctl )reboot|member remove|defrag$/
@@ -22,7 +23,7 @@ const oneMember = async () => {
 }
 
 describe('--allow-downtime', () => {
-  test('pauses an old Patroni', async () => {
+  test('pauses an old Patroni', slowTest(), async () => {
     const s = await withOldPatroni()
     await s.run('04-cluster --allow-downtime', NEW_SETTING)
     assert.deepEqual(s.actions(STOP), ['txn', ...RESTARTS, 'txn'])
@@ -35,7 +36,7 @@ describe('--allow-downtime', () => {
     assert.deepEqual(s.actions(STOP), RESTARTS)
   })
 
-  test('pauses any Patroni for the outage of a single member', async () => {
+  test('pauses any Patroni for the outage of a single member', slowTest(), async () => {
     const s = await oneMember()
     s.w.machines.get('10.0.0.11:22')!.size = 1e9
     for (const [command, action] of [

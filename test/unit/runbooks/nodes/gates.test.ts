@@ -3,11 +3,12 @@ import { readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { rejectNewFiles } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, ADDRESSES, assertUnharmed, IN_PAUSE, newSite, type Site, SWAP, siteAt } from './fixture.ts'
 
 // The steps that cut off a client with old files. The nodes replace the operator's --clients-updated.
 
-test('06-tls ends plain http only after every node uses https', async () => {
+test('06-tls ends plain http only after every node uses https', slowTest(), async () => {
   const s = newSite()
   for (const command of ['01-install', '02-unit', '03-datadir', '04-cluster --plaintext', '05-pki'])
     await s.run(command)
@@ -55,36 +56,44 @@ describe('11-members', () => {
   })
 })
 
-test('12-rotate-certificates --finish needs no flag, and waits for a node that is down', async () => {
-  const s = await siteAt()
-  const trusted = () => s.textOn('app1', '/etc/billing/etcd/ca.crt')!.match(/BEGIN CERTIFICATE/g)!.length
-  await s.run('12-rotate-certificates --ca client')
-  assert.equal(trusted(), 2)
-  assert.match(JSON.stringify(s.w.next()), /"--finish"]/)
-  s.turnOff('app2')
-  assert.match(
-    (await s.fails('12-rotate-certificates --finish')).text,
-    /app2.*the old client CA is still trusted/s,
-  )
-  assert.equal(trusted(), 2)
-  s.w.off.clear()
-  await s.run('12-rotate-certificates --finish')
-  assert.equal(trusted(), 1)
-  assertUnharmed(s)
-})
+test(
+  '12-rotate-certificates --finish needs no flag, and waits for a node that is down',
+  slowTest(),
+  async () => {
+    const s = await siteAt()
+    const trusted = () => s.textOn('app1', '/etc/billing/etcd/ca.crt')!.match(/BEGIN CERTIFICATE/g)!.length
+    await s.run('12-rotate-certificates --ca client')
+    assert.equal(trusted(), 2)
+    assert.match(JSON.stringify(s.w.next()), /"--finish"]/)
+    s.turnOff('app2')
+    assert.match(
+      (await s.fails('12-rotate-certificates --finish')).text,
+      /app2.*the old client CA is still trusted/s,
+    )
+    assert.equal(trusted(), 2)
+    s.w.off.clear()
+    await s.run('12-rotate-certificates --finish')
+    assert.equal(trusted(), 1)
+    assertUnharmed(s)
+  },
+)
 
-test('--clients-updated stands in for a node that is down, but not for a node that has failed', async () => {
-  const s = await siteAt()
-  const finish = '12-rotate-certificates --finish --clients-updated'
-  const trusted = () => readFileSync(s.local('client-ca.crt'), 'utf8').match(/BEGIN CERTIFICATE/g)!.length
-  rejectNewFiles(s.on('app2'))
-  await s.fails('12-rotate-certificates --ca client')
-  assert.match((await s.fails(finish)).text, /app2.*the old client CA is still trusted/s)
-  assert.equal(trusted(), 2)
-  s.turnOff('app2')
-  assert.match((await s.fails(finish)).text, /app2/)
-  assert.equal(trusted(), 1)
-})
+test(
+  '--clients-updated stands in for a node that is down, but not for a node that has failed',
+  slowTest(),
+  async () => {
+    const s = await siteAt()
+    const finish = '12-rotate-certificates --finish --clients-updated'
+    const trusted = () => readFileSync(s.local('client-ca.crt'), 'utf8').match(/BEGIN CERTIFICATE/g)!.length
+    rejectNewFiles(s.on('app2'))
+    await s.fails('12-rotate-certificates --ca client')
+    assert.match((await s.fails(finish)).text, /app2.*the old client CA is still trusted/s)
+    assert.equal(trusted(), 2)
+    s.turnOff('app2')
+    assert.match((await s.fails(finish)).text, /app2/)
+    assert.equal(trusted(), 1)
+  },
+)
 
 describe('13-client-access', () => {
   const ONLY_PRIMARY = { 'access.pg': { patroni: '/service/', nodes: [ADDRESSES.pg1] } }
@@ -102,20 +111,24 @@ describe('13-client-access', () => {
     assertUnharmed(s)
   })
 
-  test('does not wait for patronictl, which hangs with the password of a killed switch', async () => {
-    let s = await siteAt('withoutAuth')
-    await s.run(ACCESS)
-    const beforeSwitch = s.w.log.findIndex(line => line.includes('auth enable')) - 1
-    s = await siteAt('withoutAuth')
-    await s.kill(beforeSwitch, ACCESS)
-    assert.match(s.textOn('pg2', PATRONI_FILE)!, /password/)
-    await s.run(ACCESS)
-    assert.equal(
-      s.actions(/patronictl|auth enable/).find(one => /patronictl|auth/.test(one)),
-      'auth enable',
-    )
-    assertUnharmed(s)
-  })
+  test(
+    'does not wait for patronictl, which hangs with the password of a killed switch',
+    slowTest(),
+    async () => {
+      let s = await siteAt('withoutAuth')
+      await s.run(ACCESS)
+      const beforeSwitch = s.w.log.findIndex(line => line.includes('auth enable')) - 1
+      s = await siteAt('withoutAuth')
+      await s.kill(beforeSwitch, ACCESS)
+      assert.match(s.textOn('pg2', PATRONI_FILE)!, /password/)
+      await s.run(ACCESS)
+      assert.equal(
+        s.actions(/patronictl|auth enable/).find(one => /patronictl|auth/.test(one)),
+        'auth enable',
+      )
+      assertUnharmed(s)
+    },
+  )
 
   test('leaves authentication off while a node of Patroni is down, also with --clients-updated', async () => {
     const s = await siteAt('withoutAuth')

@@ -3,6 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { nodeRecord } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, siteAt } from './fixture.ts'
 
 import {
@@ -73,7 +74,7 @@ describe('A node that leaves', () => {
     assert.deepEqual([lockedOut(s), await s.run(ACCESS, billingOn('app1'))], [['app2'], 0])
   })
 
-  test('cannot lock the primary out by ignoring the pause', async () => {
+  test('cannot lock the primary out by ignoring the pause', slowTest(), async () => {
     for (const command of [NAME, `${NAME} --now`]) {
       const s = await siteAt()
       s.on('pg2').patroni.hangs = true
@@ -82,17 +83,21 @@ describe('A node that leaves', () => {
     }
   })
 
-  test('loses its password after a kill, with the same command, also if another node fails', async () => {
-    const command = 'all --confirm-cluster demo'
-    const whole = await siteAt()
-    await whole.run(command, ONLY_PG1)
-    const at = whole.w.log.findIndex(line => line.includes('user add pg+next'))
-    const s = await siteAt()
-    await s.kill(at - 1, command, ONLY_PG1)
-    s.on('pg1').isFull = true
-    await s.fails(command, ONLY_PG1)
-    assert.ok(!acceptsLogin(s, s.textOn('pg2', PATRONI_FILE)))
-  })
+  test(
+    'loses its password after a kill, with the same command, also if another node fails',
+    slowTest(),
+    async () => {
+      const command = 'all --confirm-cluster demo'
+      const whole = await siteAt()
+      await whole.run(command, ONLY_PG1)
+      const at = whole.w.log.findIndex(line => line.includes('user add pg+next'))
+      const s = await siteAt()
+      await s.kill(at - 1, command, ONLY_PG1)
+      s.on('pg1').isFull = true
+      await s.fails(command, ONLY_PG1)
+      assert.ok(!acceptsLogin(s, s.textOn('pg2', PATRONI_FILE)))
+    },
+  )
 
   test('is asked for with the order that the run takes', async () => {
     for (const [command, order] of [

@@ -5,6 +5,7 @@ import { describe, test } from 'node:test'
 import { interrupted } from '../../../../lib/errors/problem.ts'
 import { commandsOf, sampleOf } from '../../simulation/kill.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { ACCESS, assertUnharmed, type Site, siteAt } from './fixture.ts'
 import { acceptsLogin, CERTIFICATE, isRevoked, lockedOut, NAME, PG_CERTIFICATE } from './logins.ts'
@@ -37,7 +38,7 @@ for (const [command, ends] of [
   [NEW_PASSWORD, ['password']],
 ] as const)
   describe(command, () => {
-    test('locks no node out, and resumes after a kill with the same command', async () => {
+    test('locks no node out, and resumes after a kill with the same command', slowTest(), async () => {
       const whole = await siteAt()
       const [ended, certificate] = [watchPg(whole), whole.inFolder('pg', 'pg.crt')]
       whole.w.onRequest(() => assert.deepEqual(lockedOut(whole), []))
@@ -58,7 +59,7 @@ for (const [command, ends] of [
       }
     })
 
-    test('does not exit with 0 if it only finishes an earlier change', async () => {
+    test('does not exit with 0 if it only finishes an earlier change', slowTest(), async () => {
       const s = await siteAt()
       await s.run(command)
       const at = s.w.log.findIndex(line => /user delete pg$/.test(line))
@@ -94,7 +95,7 @@ for (const [command, ends] of [
       assert.deepEqual([ended(), lockedOut(s)], [ends, ['pg2']])
     })
 
-    test('cannot be undone from a second clone', async () => {
+    test('cannot be undone from a second clone', slowTest(), async () => {
       const s = await siteAt()
       const [ended, clone] = [watchPg(s), temporaryFolder()]
       cpSync(s.local(''), clone, { recursive: true })
@@ -135,18 +136,22 @@ for (const [command, ends] of [
     })
   })
 
-test('--revoke also ends replaced certificates, for several clients, and again on the next day', async () => {
-  const s = await siteAt()
-  const first = s.textOn('app1', CERTIFICATE)
-  rmSync(s.local('access/billing/billing.key'))
-  await s.run(ACCESS)
-  for (const names of ['billing,pg', 'billing']) {
-    const [current, ended] = [s.textOn('app1', CERTIFICATE), watchPg(s)]
-    await s.run(`${ACCESS} --revoke ${names}`)
-    assert.deepEqual([isRevoked(s, first), isRevoked(s, current), lockedOut(s)], [true, true, []])
-    assert.equal(ended().length, names === 'billing' ? 0 : 2)
-  }
-})
+test(
+  '--revoke also ends replaced certificates, for several clients, and again on the next day',
+  slowTest(),
+  async () => {
+    const s = await siteAt()
+    const first = s.textOn('app1', CERTIFICATE)
+    rmSync(s.local('access/billing/billing.key'))
+    await s.run(ACCESS)
+    for (const names of ['billing,pg', 'billing']) {
+      const [current, ended] = [s.textOn('app1', CERTIFICATE), watchPg(s)]
+      await s.run(`${ACCESS} --revoke ${names}`)
+      assert.deepEqual([isRevoked(s, first), isRevoked(s, current), lockedOut(s)], [true, true, []])
+      assert.equal(ended().length, names === 'billing' ? 0 : 2)
+    }
+  },
+)
 
 test('--revoke works without a member, and the next run reaches that member', async () => {
   const s = await siteAt()

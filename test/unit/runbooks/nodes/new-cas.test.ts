@@ -5,6 +5,7 @@ import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { certificateFolder } from '../../etcd/pki/openssl.ts'
 import { moments } from '../../simulation/kill.ts'
 import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { assertUnharmed, newSite, SETTINGS, type Site, SWAP, siteAt } from './fixture.ts'
 
 const REPLACE = '12-rotate-certificates --ca --finish'
@@ -30,18 +31,22 @@ const assertDone = async (site: Site, message?: string) => {
   assertUnharmed(site, message)
 }
 
-test('without the old keys, one run replaces the CAs, and the nodes get the new CA first', async () => {
-  const site = loseCas(await siteAt())
-  await site.run(REPLACE)
-  const actions = site.actions(/put_pair(?= \S*server)/).join()
-  assert.match(
-    actions.slice(0, actions.indexOf('put_pair')),
-    /(restart billing.*){2}(restart vip-manager.*){2}/,
-  )
-  await assertDone(site)
-})
+test(
+  'without the old keys, one run replaces the CAs, and the nodes get the new CA first',
+  slowTest(),
+  async () => {
+    const site = loseCas(await siteAt())
+    await site.run(REPLACE)
+    const actions = site.actions(/put_pair(?= \S*server)/).join()
+    assert.match(
+      actions.slice(0, actions.indexOf('put_pair')),
+      /(restart billing.*){2}(restart vip-manager.*){2}/,
+    )
+    await assertDone(site)
+  },
+)
 
-test('that run resumes after a kill', async () => {
+test('that run resumes after a kill', slowTest(), async () => {
   const whole = loseCas(await siteAt())
   const before = whole.w.counts.commands
   await whole.run(REPLACE)

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { writeFile } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, assertUnharmed, type Site, siteAt } from './fixture.ts'
 
 const OPERATORS_PAUSE = '{"ttl":20,"pause":true}'
@@ -80,7 +81,7 @@ describe("Patroni's pause", () => {
     assert.deepEqual([exit, s.actions()], [5, []])
   })
 
-  test('needs no confirmation from a replica that has missed a new password', async () => {
+  test('needs no confirmation from a replica that has missed a new password', slowTest(), async () => {
     const s = await siteAt()
     s.turnOff('pg2')
     s.newPassword()

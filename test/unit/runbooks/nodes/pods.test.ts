@@ -5,6 +5,7 @@ import { DECLINED } from '../../../../lib/cli/prompts.ts'
 import { interrupted } from '../../../../lib/errors/problem.ts'
 import { addPod, KUBELET, MANIFEST, type PodMachine } from '../../simulation/kubelet.ts'
 import { type ClientMachine, rejectNewFiles, writeFile } from '../../simulation/nodes.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, ADDRESSES, type NodeName, newSite, SETTINGS, type Site, SWAP } from './fixture.ts'
 
 const NODES = ['app1', 'app2'] as const
@@ -51,7 +52,7 @@ const atKubespraysPaths = (manifest: string) =>
     .replaceAll('/etc/ca-certificates', '/etc/ssl/etcd/ssl')
 
 describe('A static pod', () => {
-  test('that has its files needs no change', async () => {
+  test('that has its files needs no change', slowTest(), async () => {
     const s = await withPods()
     assert.equal(await s.run(ACCESS), 0)
     await s.run('status').catch(() => {})
@@ -127,21 +128,25 @@ describe('A static pod', () => {
     assert.deepEqual(restarted(s), [])
   })
 
-  test('with --etcd-servers-overrides is refused before any change, unless they name this cluster', async () => {
-    const overrides = (url: string) => (manifest: string) =>
-      manifest.replace('    - --secure-port', `    - --etcd-servers-overrides=/events#${url}\n$&`)
-    let s = await withPods(overrides(`${OLD};https://10.0.7.1:2379`))
-    renew(s)
-    assert.match((await s.fails(ACCESS)).text, /app1 also uses another etcd, in --etcd-servers-overrides/)
-    assert.doesNotMatch(s.w.log.join('\n'), /^10\.0\.0\.4/m)
-    s = await withPods(overrides(OLD))
-    assert.equal(await s.run(ACCESS), 0)
-    assert.match(
-      (await s.fails('11-members', SWAP)).text,
-      /overrides of kube-apiserver on app1 has a former member/,
-    )
-    assert.ok(podOn(s, 'app1').started!.includes(NEW))
-  })
+  test(
+    'with --etcd-servers-overrides is refused before any change, unless they name this cluster',
+    slowTest(),
+    async () => {
+      const overrides = (url: string) => (manifest: string) =>
+        manifest.replace('    - --secure-port', `    - --etcd-servers-overrides=/events#${url}\n$&`)
+      let s = await withPods(overrides(`${OLD};https://10.0.7.1:2379`))
+      renew(s)
+      assert.match((await s.fails(ACCESS)).text, /app1 also uses another etcd, in --etcd-servers-overrides/)
+      assert.doesNotMatch(s.w.log.join('\n'), /^10\.0\.0\.4/m)
+      s = await withPods(overrides(OLD))
+      assert.equal(await s.run(ACCESS), 0)
+      assert.match(
+        (await s.fails('11-members', SWAP)).text,
+        /overrides of kube-apiserver on app1 has a former member/,
+      )
+      assert.ok(podOn(s, 'app1').started!.includes(NEW))
+    },
+  )
 })
 
 test('A node without Kubernetes gets its files where kubespray needs them', async () => {
@@ -153,33 +158,40 @@ test('A node without Kubernetes gets its files where kubespray needs them', asyn
 })
 
 describe('A new member', () => {
-  test('reaches each manifest and the ConfigMap before the old member leaves, and nothing else changes', async () => {
-    const s = await withPods(
-      manifest => `# was: --etcd-servers=${/--etcd-servers=(.*)/.exec(manifest)![1]}\n${manifest}`,
-    )
-    const [manifest, configuration] = [s.textOn('app1', MANIFEST)!, podOn(s, 'app1').configuration!]
-    await s.run('11-members --dry-run', SWAP)
-    assert.match(JSON.stringify(s.w.events), /set --etcd-servers=[^"]*10\.0\.0\.14.*ConfigMap kubeadm-config/)
+  test(
+    'reaches each manifest and the ConfigMap before the old member leaves, and nothing else changes',
+    slowTest(),
+    async () => {
+      const s = await withPods(
+        manifest => `# was: --etcd-servers=${/--etcd-servers=(.*)/.exec(manifest)![1]}\n${manifest}`,
+      )
+      const [manifest, configuration] = [s.textOn('app1', MANIFEST)!, podOn(s, 'app1').configuration!]
+      await s.run('11-members --dry-run', SWAP)
+      assert.match(
+        JSON.stringify(s.w.events),
+        /set --etcd-servers=[^"]*10\.0\.0\.14.*ConfigMap kubeadm-config/,
+      )
 
-    await s.run('11-members', SWAP)
-    assert.deepEqual(s.actions(/^\S+(?=: stop_program)|patch_kubernetes|member remove/), [
-      ...[ADDRESSES.app1, ADDRESSES.app2, 'patch_kubernetes', 'member remove'],
-    ])
-    assert.equal(
-      s.w.asked.filter(question => /Change --etcd-servers in its manifest/.test(question)).length,
-      1,
-    )
-    for (const name of NODES)
-      assert.equal(podOn(s, name).started, manifest.replace(/(?<=- --etcd-servers=.*)13:2379/, '14:2379'))
-    assert.equal(podOn(s, 'app1').configuration, configuration.replace(OLD, NEW))
-    assert.deepEqual(
-      [...s.on('app1').files.keys()].filter(path => path.includes('manifests')),
-      [MANIFEST],
-    )
-    assert.doesNotMatch(s.w.log.join(), /keep_before \S*manifests/)
-  })
+      await s.run('11-members', SWAP)
+      assert.deepEqual(s.actions(/^\S+(?=: stop_program)|patch_kubernetes|member remove/), [
+        ...[ADDRESSES.app1, ADDRESSES.app2, 'patch_kubernetes', 'member remove'],
+      ])
+      assert.equal(
+        s.w.asked.filter(question => /Change --etcd-servers in its manifest/.test(question)).length,
+        1,
+      )
+      for (const name of NODES)
+        assert.equal(podOn(s, name).started, manifest.replace(/(?<=- --etcd-servers=.*)13:2379/, '14:2379'))
+      assert.equal(podOn(s, 'app1').configuration, configuration.replace(OLD, NEW))
+      assert.deepEqual(
+        [...s.on('app1').files.keys()].filter(path => path.includes('manifests')),
+        [MANIFEST],
+      )
+      assert.doesNotMatch(s.w.log.join(), /keep_before \S*manifests/)
+    },
+  )
 
-  test('for each old member needs no confirmation about the clients', async () => {
+  test('for each old member needs no confirmation about the clients', slowTest(), async () => {
     const s = await withPods()
     const members = { etcd4: '10.0.0.14', etcd5: '10.0.0.15' }
     await s.run('11-members', { members: { etcd3: '10.0.0.13', ...members } })
@@ -253,15 +265,19 @@ describe('The ConfigMap kubeadm-config', () => {
     assert.ok(podOn(s, 'app1').configuration!.includes(OLD))
   })
 
-  test('that cannot be read or has no external etcd delays no delivery, and the run prints the step', async () => {
-    for (const configuration of [undefined, 'etcd: { local: {} }']) {
-      const s = await withPods()
-      for (const name of NODES) podOn(s, name).configuration = configuration
-      renew(s)
-      assert.match((await s.fails(ACCESS)).text, /kubectl -n kube-system edit configmap kubeadm-config/)
-      assert.ok(hasCertificate(s, 'app2') && (await kinds(s)).includes('fail kubeadm-outdated'))
-    }
-  })
+  test(
+    'that cannot be read or has no external etcd delays no delivery, and the run prints the step',
+    slowTest(),
+    async () => {
+      for (const configuration of [undefined, 'etcd: { local: {} }']) {
+        const s = await withPods()
+        for (const name of NODES) podOn(s, name).configuration = configuration
+        renew(s)
+        assert.match((await s.fails(ACCESS)).text, /kubectl -n kube-system edit configmap kubeadm-config/)
+        assert.ok(hasCertificate(s, 'app2') && (await kinds(s)).includes('fail kubeadm-outdated'))
+      }
+    },
+  )
 })
 
 test('A nightly job delivers the certificates, and keeps a manifest that needs an answer', async () => {

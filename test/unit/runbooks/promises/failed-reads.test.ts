@@ -11,6 +11,7 @@ import reboot from '../../../../runbooks/18-reboot.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
 import type { Hosts } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { edited, lose, restarted, skipWaits, smaller, withEtcd } from './fixture.ts'
@@ -162,7 +163,7 @@ const observe = async ({ w, run, before, from = '' }: Scenario, failing?: string
 
 describe('A check that cannot read does not pass', () => {
   for (const [title, prepare] of Object.entries(SCENARIOS))
-    test(`before ${title}, each failed read causes a wait, a refusal or a warning`, async t => {
+    test(`before ${title}, each failed read causes a wait, a refusal or a warning`, slowTest(), async t => {
       const scenario = await prepare()
       const reset = scenario.w.savepoint()
       skipWaits(t)

@@ -14,6 +14,7 @@ import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import type { Machine } from '../../simulation/machine.ts'
 import type { Hosts } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { edited, lose, restarted, type Secured, secured, skipWaits, smaller, withEtcd } from './fixture.ts'
 
@@ -63,14 +64,18 @@ const HARMFUL: [keyof typeof STYLES, string, Edit][] = [
 
 describe('No run starts etcd with a harmful edit', () => {
   for (const [style, key, change] of HARMFUL)
-    test(`${key} in style ${style} fails status, stops a restart, and is corrected without one`, async () => {
-      const w = await secured([`etcd: { style: ${style} }`])
-      edit(w, 2, change, STYLES[style].path)
-      assert.match(await findings(w), new RegExp(`^fail harmful-setting: etcd2 has .*${key}.*$`))
-      await assert.rejects(w.run(restartEtcd), { exit: 5, message: new RegExp(key) })
-      await w.run(all)
-      assert.deepEqual([restarted(w), await w.run(all), await findings(w)], [[], 0, ''])
-    })
+    test(
+      `${key} in style ${style} fails status, stops a restart, and is corrected without one`,
+      slowTest(),
+      async () => {
+        const w = await secured([`etcd: { style: ${style} }`])
+        edit(w, 2, change, STYLES[style].path)
+        assert.match(await findings(w), new RegExp(`^fail harmful-setting: etcd2 has .*${key}.*$`))
+        await assert.rejects(w.run(restartEtcd), { exit: 5, message: new RegExp(key) })
+        await w.run(all)
+        assert.deepEqual([restarted(w), await w.run(all), await findings(w)], [[], 0, ''])
+      },
+    )
 
   test('an edit on a later member refuses a new CA before its question', async () => {
     const w = await secured()
@@ -102,17 +107,23 @@ describe('No run starts etcd with a harmful edit', () => {
     return w
   }
 
-  test('a takeover replaces the files that etcd runs with one at a time, with a rollback', async () => {
-    const w = await builtByHand()
-    const texts = () => [1, 2, 3].map(at => textOf(w, at))
-    const before = texts()
-    assert.match(await findings(w), /^fail open-port: etcd on etcd1 .* client-crl-file/)
-    await assert.rejects(w.run(cluster), { exit: 5, message: /was not written by these runbooks/ })
-    await assert.rejects(w.run(cluster, ['--adopt'], withBadSetting(w)), { message: /etcd2 did not accept/ })
-    assert.deepEqual(texts(), before)
-    await w.run(cluster, ['--adopt'])
-    assert.deepEqual([await w.run(all), await findings(w)], [0, ''])
-  })
+  test(
+    'a takeover replaces the files that etcd runs with one at a time, with a rollback',
+    slowTest(),
+    async () => {
+      const w = await builtByHand()
+      const texts = () => [1, 2, 3].map(at => textOf(w, at))
+      const before = texts()
+      assert.match(await findings(w), /^fail open-port: etcd on etcd1 .* client-crl-file/)
+      await assert.rejects(w.run(cluster), { exit: 5, message: /was not written by these runbooks/ })
+      await assert.rejects(w.run(cluster, ['--adopt'], withBadSetting(w)), {
+        message: /etcd2 did not accept/,
+      })
+      assert.deepEqual(texts(), before)
+      await w.run(cluster, ['--adopt'])
+      assert.deepEqual([await w.run(all), await findings(w)], [0, ''])
+    },
+  )
 
   for (const [key, change] of [
     ['snapshot-count', add('snapshot-count: 7')],
@@ -261,7 +272,7 @@ describe('A member runs what its files have', () => {
     ['flags', /^warn pending-restart: etcd2 .* log-level$/, addFlag('--log-level=debug')],
     ['flags', /it runs .root.etcd$/, text => text.replace(/^ExecStart=\S+/m, 'ExecStart=/root/etcd')],
   ] satisfies [keyof typeof STYLES, RegExp, Edit][])
-    test(`style ${style}: ${finding}`, async () => {
+    test(`style ${style}: ${finding}`, slowTest(), async () => {
       const w = await secured([`etcd: { style: ${style} }`])
       await startWith(w, change, STYLES[style].path)
       await restartsOnlyEtcd2(w, finding)
@@ -296,15 +307,20 @@ describe('A member runs what its files have', () => {
     [`port 10.0.0.12:2379 ,${HELLO}`, /^warn pending-restart: .* unknown which clients/],
     ['fsyncs 0', /^fail harmful-setting: .* unsafe-no-fsync/],
   ] as [string, RegExp?][])
-    test(`with a unit that makes no copy of etcd.yaml, the ports decide: ${finding ?? 'no change'}`, async () => {
-      const w: Secured = await secured([], {
-        output: (m, script) => (script.startsWith('probe_etcd') && m === w.on('etcd2') ? answer : undefined),
-      })
-      edit(w, 2, withoutCopyOfConfig, unitFile)
-      await startWith(w, text => text)
-      if (finding) await restartsOnlyEtcd2(w, finding)
-      else assert.deepEqual([await w.run(all), restarted(w), await findings(w)], [1, [], ''])
-    })
+    test(
+      `with a unit that makes no copy of etcd.yaml, the ports decide: ${finding ?? 'no change'}`,
+      slowTest(),
+      async () => {
+        const w: Secured = await secured([], {
+          output: (m, script) =>
+            script.startsWith('probe_etcd') && m === w.on('etcd2') ? answer : undefined,
+        })
+        edit(w, 2, withoutCopyOfConfig, unitFile)
+        await startWith(w, text => text)
+        if (finding) await restartsOnlyEtcd2(w, finding)
+        else assert.deepEqual([await w.run(all), restarted(w), await findings(w)], [1, [], ''])
+      },
+    )
 
   for (const [error, from, to, cause] of [
     [
@@ -324,22 +340,26 @@ describe('A member runs what its files have', () => {
       [cluster, ['--restart', '--limit', 'etcd2']],
       [all, []],
     ] as const)
-      test(`${book.name} restarts a leader that rejects etcdctl because it was started ${cause}`, async () => {
-        const rejects = (m: Machine) => m.loaded?.includes(to)
-        const w: Secured = await secured([], {
-          output: (m, script) => (script === 'etcdctl_error' && rejects(m) ? `Error: ${error}` : undefined),
-          functions: { 'etcdctl move-leader': () => `Error: ${error}` },
-        })
-        await startWith(w, text => text.replace(from, to))
-        w.database.leader = 'etcd2'
-        const { message, details } = await w.run(maintenance).catch(error => error)
-        assert.match(
-          adviceText([message, details.next]),
-          new RegExp(`was started ${cause}.*04-cluster.ts --restart --limit etcd2$`, 's'),
-        )
-        await w.run(book, [...words])
-        assert.deepEqual([restarted(w), await findings(w)], [['etcd2'], ''])
-      })
+      test(
+        `${book.name} restarts a leader that rejects etcdctl because it was started ${cause}`,
+        slowTest(),
+        async () => {
+          const rejects = (m: Machine) => m.loaded?.includes(to)
+          const w: Secured = await secured([], {
+            output: (m, script) => (script === 'etcdctl_error' && rejects(m) ? `Error: ${error}` : undefined),
+            functions: { 'etcdctl move-leader': () => `Error: ${error}` },
+          })
+          await startWith(w, text => text.replace(from, to))
+          w.database.leader = 'etcd2'
+          const { message, details } = await w.run(maintenance).catch(error => error)
+          assert.match(
+            adviceText([message, details.next]),
+            new RegExp(`was started ${cause}.*04-cluster.ts --restart --limit etcd2$`, 's'),
+          )
+          await w.run(book, [...words])
+          assert.deepEqual([restarted(w), await findings(w)], [['etcd2'], ''])
+        },
+      )
 
   test('a peer URL with another scheme fails status, and all.ts corrects it', async () => {
     const w = await secured([], {

@@ -8,6 +8,7 @@ import reboot from '../../../../runbooks/18-reboot.ts'
 import { readStatus } from '../../../../runbooks/etcd/health/status/status.ts'
 import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started } from '../../simulation/started.ts'
 import { restarted, type Secured, secured, skipWaits, withEtcd } from './fixture.ts'
 
@@ -45,7 +46,7 @@ for (const [stop, [runbook, words]] of Object.entries(RUNS))
     ['app.service', 'does not run', { ActiveState: 'inactive' }],
     ['app.service', 'has not stayed up', { MainPID: '10' }],
   ] as const)
-    test(`if ${name} ${fault} after a ${stop}, no run goes on to the next machine`, async t => {
+    test(`if ${name} ${fault} after a ${stop}, no run goes on to the next machine`, slowTest(), async t => {
       const { w, stops, fragile, markers } = await site(name, state)
       skipWaits(t)
       const message = `${name} on etcd2 ${fault}`

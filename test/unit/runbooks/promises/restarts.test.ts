@@ -9,6 +9,7 @@ import { backupScript, unitFile } from '../../../../runbooks/etcd/inventory/path
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { DAY } from '../../etcd/pki/fixtures.ts'
 import { Killed } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { CHAIN, PLAINTEXT, started, withConfig } from '../../simulation/started.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { edited, emptyHosts, lose, restarted, secured, skipWaits, withEtcd } from './fixture.ts'
@@ -72,20 +73,24 @@ describe('One member at a time', () => {
     assert.deepEqual(restarted(w), [])
   })
 
-  test('no member restarts with an expired certificate, or a certificate from the wrong CA', async t => {
-    const w = await secured(['pki: { leafDays: 365 }'])
-    const refused = { exit: 5, message: /^Not restarting etcd2: its (server|peer) certificate/ }
-    t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 366 * DAY })
-    await assert.rejects(w.run(cluster, [], edited(w.demo)), refused)
-    t.mock.timers.reset()
-    const { files } = w.on('etcd2')
-    files.set('/etc/etcd/ssl/peer/tls.crt', files.get('/etc/etcd/ssl/server/tls.crt')!)
-    await assert.rejects(w.run(cluster, [], edited(w.demo)), {
-      exit: 5,
-      message: /peer certificate .*(signed|CA)/,
-    })
-    assert.deepEqual(w.log, [])
-  })
+  test(
+    'no member restarts with an expired certificate, or a certificate from the wrong CA',
+    slowTest(),
+    async t => {
+      const w = await secured(['pki: { leafDays: 365 }'])
+      const refused = { exit: 5, message: /^Not restarting etcd2: its (server|peer) certificate/ }
+      t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 366 * DAY })
+      await assert.rejects(w.run(cluster, [], edited(w.demo)), refused)
+      t.mock.timers.reset()
+      const { files } = w.on('etcd2')
+      files.set('/etc/etcd/ssl/peer/tls.crt', files.get('/etc/etcd/ssl/server/tls.crt')!)
+      await assert.rejects(w.run(cluster, [], edited(w.demo)), {
+        exit: 5,
+        message: /peer certificate .*(signed|CA)/,
+      })
+      assert.deepEqual(w.log, [])
+    },
+  )
 })
 
 describe('A slow member is not a failed member', () => {

@@ -14,6 +14,7 @@ import { simulatedUsers } from '../../etcd/clients/site.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { commandsOf, killed, killedRuns, moments } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { emptyHosts, type Secured, secured } from '../promises/fixture.ts'
 import { adopted, clone, daysAgo } from './fixture.ts'
 
@@ -81,40 +82,48 @@ test('a dry run and an unanswered question create no CA', async () => {
   assert.deepEqual([w.log, readdirSync(w.demo.pki.directory)], [[], files])
 })
 
-test('no run installs a new server certificate until a client without nodes has its folder', async () => {
-  const w = await withoutBlock()
-  w.demo.access = { app: APP }
-  const refusal = { exit: 5, message: 'Certificates from the new CA may cut off app' }
-  // No client can have a CA that does not exist yet.
-  await assert.rejects(w.run(rotate, ['--ca', ...CONFIRM]), refusal)
-  assert.equal(certificatesIn(local(w, 'access/app/ca.crt')).length, 2)
-  await assert.rejects(w.run(rotate), refusal)
-  // Nor does a nightly job end the wait, not even without a known client or without quorum.
-  w.demo.access = undefined
-  const waits = { exit: 5, message: 'The clients may not have the new CA yet' }
-  for (const runbook of [all, pki]) await assert.rejects(w.run(runbook), waits)
-  for (const name of ['etcd2', 'etcd3']) w.on(name).runs = false
-  await assert.rejects(w.run(pki), waits)
-  for (const name of ['etcd2', 'etcd3']) w.on(name).runs = true
-  w.demo.access = { app: APP }
-  assert.equal(signedBy(w, w.ca.certificate), 3)
-  // The settings now allow only the name of the new peer certificates.
-  for (const [peer] of onMembers(w, pair('peer').certificate)) assert.match(peer!.subject, /demo etcd peer/)
+test(
+  'no run installs a new server certificate until a client without nodes has its folder',
+  slowTest(),
+  async () => {
+    const w = await withoutBlock()
+    w.demo.access = { app: APP }
+    const refusal = { exit: 5, message: 'Certificates from the new CA may cut off app' }
+    // No client can have a CA that does not exist yet.
+    await assert.rejects(w.run(rotate, ['--ca', ...CONFIRM]), refusal)
+    assert.equal(certificatesIn(local(w, 'access/app/ca.crt')).length, 2)
+    await assert.rejects(w.run(rotate), refusal)
+    // Nor does a nightly job end the wait, not even without a known client or without quorum.
+    w.demo.access = undefined
+    const waits = { exit: 5, message: 'The clients may not have the new CA yet' }
+    for (const runbook of [all, pki]) await assert.rejects(w.run(runbook), waits)
+    for (const name of ['etcd2', 'etcd3']) w.on(name).runs = false
+    await assert.rejects(w.run(pki), waits)
+    for (const name of ['etcd2', 'etcd3']) w.on(name).runs = true
+    w.demo.access = { app: APP }
+    assert.equal(signedBy(w, w.ca.certificate), 3)
+    // The settings now allow only the name of the new peer certificates.
+    for (const [peer] of onMembers(w, pair('peer').certificate)) assert.match(peer!.subject, /demo etcd peer/)
 
-  await w.run(rotate, CONFIRM)
-  assertReplaced(w, w.ca.certificate)
-  assert.equal(local(w, 'access/app/ca.crt'), local(w, 'client-ca.crt'))
-})
+    await w.run(rotate, CONFIRM)
+    assertReplaced(w, w.ca.certificate)
+    assert.equal(local(w, 'access/app/ca.crt'), local(w, 'client-ca.crt'))
+  },
+)
 
-test('--clients-updated does not count in the run that writes the folders, also after a kill', async () => {
-  const w = await withoutBlock()
-  w.demo.access = { app: APP }
-  assert.ok(await killed(w, 1, () => w.run(rotate, ['--ca', ...CONFIRM])))
-  await assert.rejects(w.run(rotate, ['--ca', ...CONFIRM]), { message: /may cut off app/ })
-  assert.equal(signedBy(w, w.ca.certificate), 3)
-})
+test(
+  '--clients-updated does not count in the run that writes the folders, also after a kill',
+  slowTest(),
+  async () => {
+    const w = await withoutBlock()
+    w.demo.access = { app: APP }
+    assert.ok(await killed(w, 1, () => w.run(rotate, ['--ca', ...CONFIRM])))
+    await assert.rejects(w.run(rotate, ['--ca', ...CONFIRM]), { message: /may cut off app/ })
+    assert.equal(signedBy(w, w.ca.certificate), 3)
+  },
+)
 
-test('a lost client CA is replaced together with a peer CA that has its key', async () => {
+test('a lost client CA is replaced together with a peer CA that has its key', slowTest(), async () => {
   const w = await secured([], simulatedUsers(() => '').hooks)
   w.demo.access = { app: APP }
   await w.run(access)
@@ -139,7 +148,7 @@ test('with authentication on, the users come before the folders are handed out',
   assertReplaced(w, w.ca.certificate)
 })
 
-test('a killed run resumes with the same CAs', async () => {
+test('a killed run resumes with the same CAs', slowTest(), async () => {
   const replace = (w: Awaited<ReturnType<typeof withoutBlock>>) => w.run(rotate, REPLACE)
   const points = moments(await commandsOf(await withoutBlock(), replace), 23)
   for await (const { w, at } of killedRuns(points, withoutBlock, replace)) {
@@ -174,7 +183,7 @@ test('one member is not enough to name the lost CAs', async () => {
   assert.equal(existsSync(join(w.demo.pki.directory, 'client-ca.crt')), false)
 })
 
-test('a clone without pki/ replaces the CAs only after --accept-record', async () => {
+test('a clone without pki/ replaces the CAs only after --accept-record', slowTest(), async () => {
   const w = await secured()
   const old = local(w, 'client-ca.crt')
   const demo = clone(w.demo, { isNew: true })
@@ -187,7 +196,7 @@ test('a clone without pki/ replaces the CAs only after --accept-record', async (
   await assert.rejects(w.run(all), { exit: 5 })
 })
 
-test('the leftovers of a lost CA do not count as a part of the new CA', async () => {
+test('the leftovers of a lost CA do not count as a part of the new CA', slowTest(), async () => {
   const w = await secured()
   await w.run(rotate, REPLACE)
   await addNextCa(w.demo, 'client')

@@ -8,6 +8,7 @@ import { addNextCa, isRotating } from '../../../../runbooks/etcd/pki/ca-lifecycl
 import { settingsOf } from '../../../reliability/features/features.ts'
 import { createWorld, type Settings } from '../../../reliability/features/world.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { daysAgo } from './fixture.ts'
 
 // One CA has signed for clients and peers. While it is replaced, a member that joins must not accept a client as a peer.
@@ -44,19 +45,23 @@ for (const style of ['file', 'flags'])
     assert.deepEqual(required(), GUARDED)
   })
 
-test('during a rotation, the successor of a dead member requires that name, until the old CA is gone', async () => {
-  const { site, world, run, startRotation, required } = await sharingCa()
-  await startRotation()
-  await run('05-pki')
-  world.switchOff('10.0.0.13')
-  site.members.etcd3 = 14
-  await run('11-members')
-  assert.deepEqual(required(), GUARDED)
+test(
+  'during a rotation, the successor of a dead member requires that name, until the old CA is gone',
+  slowTest(),
+  async () => {
+    const { site, world, run, startRotation, required } = await sharingCa()
+    await startRotation()
+    await run('05-pki')
+    world.switchOff('10.0.0.13')
+    site.members.etcd3 = 14
+    await run('11-members')
+    assert.deepEqual(required(), GUARDED)
 
-  await run('12-rotate-certificates', '--ca', 'peer')
-  await run('all')
-  assert.deepEqual(required(), OPEN)
-})
+    await run('12-rotate-certificates', '--ca', 'peer')
+    await run('all')
+    assert.deepEqual(required(), OPEN)
+  },
+)
 
 for (const [state, damage] of Object.entries({
   'is being replaced': () => {},
@@ -74,16 +79,20 @@ for (const [state, damage] of Object.entries({
     assert.deepEqual(required(), GUARDED)
   })
 
-test('a replaced member requires that name while it trusts a CA that has left the inventory', async () => {
-  const { site, world, old, run, required } = await sharingCa()
-  const [next, both] = [await newCa(), join(world.folder, 'both.crt')]
-  writeFileSync(both, old.certificate + next.certificate)
-  site.settings['pki.peerCa'] = { certificate: both, key: next.files.key }
-  await run('all')
-  site.settings['pki.peerCa'] = { certificate: next.files.certificate, key: next.files.key }
-  await run('11-members', '--replace', 'etcd3')
-  assert.deepEqual(required(), GUARDED)
-})
+test(
+  'a replaced member requires that name while it trusts a CA that has left the inventory',
+  slowTest(),
+  async () => {
+    const { site, world, old, run, required } = await sharingCa()
+    const [next, both] = [await newCa(), join(world.folder, 'both.crt')]
+    writeFileSync(both, old.certificate + next.certificate)
+    site.settings['pki.peerCa'] = { certificate: both, key: next.files.key }
+    await run('all')
+    site.settings['pki.peerCa'] = { certificate: next.files.certificate, key: next.files.key }
+    await run('11-members', '--replace', 'etcd3')
+    assert.deepEqual(required(), GUARDED)
+  },
+)
 
 test('a replaced member requires no name that the other members do not require', async () => {
   const { site, run, startRotation, required } = await sharingCa({ 'pki.guardPeers': false })
@@ -93,10 +102,14 @@ test('a replaced member requires no name that the other members do not require',
   assert.deepEqual(required(), OPEN)
 })
 
-test('a rotation of only the client CA ends, and the name stays for the old certificates of clients', async () => {
-  const { site, world, run, required } = await sharingCa()
-  await run('12-rotate-certificates', '--ca', 'client', '--finish', '--clients-updated')
-  assert.equal(isRotating(world.inventory(settingsOf(site)), 'client'), false)
-  await run('all')
-  assert.deepEqual(required(), GUARDED)
-})
+test(
+  'a rotation of only the client CA ends, and the name stays for the old certificates of clients',
+  slowTest(),
+  async () => {
+    const { site, world, run, required } = await sharingCa()
+    await run('12-rotate-certificates', '--ca', 'client', '--finish', '--clients-updated')
+    assert.equal(isRotating(world.inventory(settingsOf(site)), 'client'), false)
+    await run('all')
+    assert.deepEqual(required(), GUARDED)
+  },
+)

@@ -7,6 +7,7 @@ import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import all from '../../../../runbooks/all.ts'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { emptyHosts } from '../promises/fixture.ts'
@@ -37,25 +38,33 @@ const moved = async () => {
 const finding = async (...of: Parameters<typeof findingsOf>) =>
   (await findingsOf(...of)).find(one => one.includes('cis-2.7'))
 
-test('allowed-cn stays while a former client CA signs for the peers, and goes with that CA', async () => {
-  const { w, replace, guarded } = await moved()
-  await replace('clientCa')
-  await w.run(all)
-  assert.deepEqual([guarded(), await finding(w)], [3, undefined])
-  await replace('peerCa')
-  await w.run(all)
-  assert.deepEqual([guarded(), await finding(w)], [0, undefined])
-})
+test(
+  'allowed-cn stays while a former client CA signs for the peers, and goes with that CA',
+  slowTest(),
+  async () => {
+    const { w, replace, guarded } = await moved()
+    await replace('clientCa')
+    await w.run(all)
+    assert.deepEqual([guarded(), await finding(w)], [3, undefined])
+    await replace('peerCa')
+    await w.run(all)
+    assert.deepEqual([guarded(), await finding(w)], [0, undefined])
+  },
+)
 
-test('where a former client CA opens the peer port, status is urgent, and all.ts closes it', async () => {
-  const { w, replace, guarded } = await moved()
-  await replace('clientCa')
-  await w.run(all, [], reread(w.demo, { guardPeers: false }))
-  assert.equal(guarded(), 0)
-  assert.match((await finding(w))!, /^fail .*former client CA.*runbooks\/all.ts$/s)
-  await w.run(all)
-  assert.deepEqual([guarded(), await finding(w)], [3, undefined])
-})
+test(
+  'where a former client CA opens the peer port, status is urgent, and all.ts closes it',
+  slowTest(),
+  async () => {
+    const { w, replace, guarded } = await moved()
+    await replace('clientCa')
+    await w.run(all, [], reread(w.demo, { guardPeers: false }))
+    assert.equal(guarded(), 0)
+    assert.match((await finding(w))!, /^fail .*former client CA.*runbooks\/all.ts$/s)
+    await w.run(all)
+    assert.deepEqual([guarded(), await finding(w)], [3, undefined])
+  },
+)
 
 test('04-cluster alone keeps allowed-cn until the old CA has left the members', async () => {
   const { w, replace, guarded } = await moved()
@@ -95,13 +104,17 @@ test('one CA for both ports is a warning without authentication, and urgent with
   assert.match((await finding(w))!, /^fail /)
 })
 
-test('without a cross-signed certificate, the question does not promise that old clients keep working', async () => {
-  const w = await adopted()
-  for (const kind of ['client', 'peer']) {
-    const { certificate, files } = await newCa()
-    writeFileSync(join(w.demo.pki.directory, `${kind}-ca.crt`), certificate + w.ca.certificate)
-    cpSync(files.key, join(w.demo.pki.directory, `${kind}-ca.key`))
-  }
-  await w.run(all, [], reread(w.demo, { from: undefined }))
-  assert.match(w.asked[0]!, /clients must already trust the new CA/)
-})
+test(
+  'without a cross-signed certificate, the question does not promise that old clients keep working',
+  slowTest(),
+  async () => {
+    const w = await adopted()
+    for (const kind of ['client', 'peer']) {
+      const { certificate, files } = await newCa()
+      writeFileSync(join(w.demo.pki.directory, `${kind}-ca.crt`), certificate + w.ca.certificate)
+      cpSync(files.key, join(w.demo.pki.directory, `${kind}-ca.key`))
+    }
+    await w.run(all, [], reread(w.demo, { from: undefined }))
+    assert.match(w.asked[0]!, /clients must already trust the new CA/)
+  },
+)

@@ -27,6 +27,7 @@ import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { site } from '../../etcd/clients/site.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { secured } from '../promises/fixture.ts'
 import { adopted, clone, daysAgo, reread, withRestic } from './fixture.ts'
@@ -185,28 +186,32 @@ test('a nightly job refuses an older file with the same start date, and does not
   assert.match(adviceText(details.next), /^follow the advice of the warning above.*--yes only/)
 })
 
-test('08-backup names the files that a restore needs next to the inventory and secrets/', async () => {
-  const w = await adopted()
-  const { directory } = w.demo.inventory
-  const warningsOf = async (demo: ClusterSpec) => {
-    await w.run(backup, ['--dry-run'], demo)
-    return w.printed().match(/A restore on [^"]*/g) ?? []
-  }
-  const withCaIn = (folder: string) => {
-    const files = { certificate: join(directory, folder, 'ca.crt'), key: join(directory, folder, 'ca.key') }
-    for (const file of ['certificate', 'key'] as const) cpSync(w.ca.files[file], files[file])
-    return reread(withRestic(w.demo), { from: undefined, clientCa: files, peerCa: files })
-  }
-  assert.match(
-    String(await warningsOf(withRestic(w.demo))),
-    /^A restore on new addresses also needs new certificates/,
-  )
-  assert.match(
-    String(await warningsOf(withCaIn('.'))),
-    /also needs ca.crt and ca.key, of which restic has no copy/,
-  )
-  for (const folder of ['secrets', 'pki/demo']) assert.deepEqual(await warningsOf(withCaIn(folder)), [])
-})
+test(
+  '08-backup names the files that a restore needs next to the inventory and secrets/',
+  slowTest(),
+  async () => {
+    const w = await adopted()
+    const { directory } = w.demo.inventory
+    const warningsOf = async (demo: ClusterSpec) => {
+      await w.run(backup, ['--dry-run'], demo)
+      return w.printed().match(/A restore on [^"]*/g) ?? []
+    }
+    const withCaIn = (folder: string) => {
+      const files = { certificate: join(directory, folder, 'ca.crt'), key: join(directory, folder, 'ca.key') }
+      for (const file of ['certificate', 'key'] as const) cpSync(w.ca.files[file], files[file])
+      return reread(withRestic(w.demo), { from: undefined, clientCa: files, peerCa: files })
+    }
+    assert.match(
+      String(await warningsOf(withRestic(w.demo))),
+      /^A restore on new addresses also needs new certificates/,
+    )
+    assert.match(
+      String(await warningsOf(withCaIn('.'))),
+      /also needs ca.crt and ca.key, of which restic has no copy/,
+    )
+    for (const folder of ['secrets', 'pki/demo']) assert.deepEqual(await warningsOf(withCaIn(folder)), [])
+  },
+)
 
 test('on new machines, a run asks before a new CA locks out the clients of the former CA', async () => {
   const w = await adopted()

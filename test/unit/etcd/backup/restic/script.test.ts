@@ -6,6 +6,7 @@ import { copyProgramValues } from '../../../../../runbooks/etcd/backup/restic/se
 import { template } from '../../../../../runbooks/etcd/config/template.ts'
 import { copyState, resticDirectory } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { cluster } from '../../../simulation/cluster-spec.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { host, snapshotOf } from '../fixture.ts'
 
 const daysAgo = (path: string, days: number) => utimesSync(path, 0, Date.now() / 1000 - days * 86_400)
@@ -76,7 +77,7 @@ for (const [title, situation, exit, commands] of [
   ['prunes if the last time is in the future', { days: -2 }, 0, `${COPY} ${PRUNE}`],
   ['does not prune an append-only repository', { prune: false, days: 2 }, 0, COPY],
 ] satisfies [string, Parameters<typeof copy>[0], number, string][])
-  test(`the copy program ${title}`, () => {
+  test(`the copy program ${title}`, slowTest(), () => {
     const { status, calls, metric } = copy(situation)
     assert.deepEqual([status, calls.match(/^\w+/gm)!.join(' ')], [exit, commands])
     assert.equal(metric, commands.includes('dump backup') ? Date.parse('2026-11-21T10:02Z') / 1000 : 0)

@@ -9,6 +9,7 @@ import {
   peerCaFile,
 } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { authority } from '../../pki/fixtures.ts'
 import { config, demo, type Hosts, statusWith, TLS } from './fixture.ts'
 
@@ -25,7 +26,7 @@ const REPAIRS: Record<string, string> = {
   '/var/lib/etcd/etcd1.etcd': '03-datadir',
 }
 
-test('each file that is too open is reported with the runbook that repairs it', async () => {
+test('each file that is too open is reported with the runbook that repairs it', slowTest(), async () => {
   for (const [item, path, maxMode] of permissionRules(demo, demo.members[0]!)) {
     if (!path) continue
     assert.deepEqual(await violations(withFile(path, {})), [])

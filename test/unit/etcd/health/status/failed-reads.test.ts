@@ -10,6 +10,7 @@ import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { fakeCluster } from '../../../simulation/fake-hosts.ts'
 import { sampleOf } from '../../../simulation/kill.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { manifestAt } from '../../backup/fixture.ts'
 import { answerer, DOWN, demo, entry, type Hosts, NOW } from './fixture.ts'
 
@@ -128,7 +129,7 @@ for (const [title, hosts] of Object.entries({
   'a member that is down': { ...WORKING, etcd2: DOWN },
   'a member that cannot be queried': { ...WORKING, etcd2: REJECTED },
 }))
-  test(`no failed read becomes another finding or a role “down”: ${title}`, async () => {
+  test(`no failed read becomes another finding or a role “down”: ${title}`, slowTest(), async () => {
     const others = ({ findings, members }: Status) => [
       ...findings.flatMap(({ kind, message, next }) =>
         kind === 'unreadable' ? [] : `${message} → ${adviceText(next)}`,

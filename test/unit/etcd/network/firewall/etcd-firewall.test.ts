@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { template } from '../../../../../runbooks/etcd/config/template.ts'
 import { sandbox } from '../../../simulation/sandbox.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 
 // Rules one a line, as `ufw show added` shows them; the same words with another comment are the same rule.
 const UFW = `
@@ -110,7 +111,7 @@ test('an equal unmanaged rule is neither changed nor removed', t => {
   assert.deepEqual(rules(), ['allow 22/tcp', "allow 8080/tcp comment 'mine'"])
 })
 
-test('a stricter rule for ssh stays, and is not a difference', t => {
+test('a stricter rule for ssh stays, and is not a difference', slowTest(), t => {
   const listed = "allow from 10.0.9.1 to any port 22 proto tcp comment 'etcd-runbooks: ssh: listed'"
   for (const [managed, own] of [
     [SSH, 'limit 22/tcp'],
