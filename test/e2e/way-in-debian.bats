@@ -48,7 +48,8 @@ answer_questions() {
 
   connect_to "https://$NET.200:2379"
   restart_clients pki/main/access
-  keeps_writes
+  # etcdctls uses plain http up to the end of the migration, so it cannot look for lost writes yet.
+  clients_write
   upgrade_step 3
   keeps_writes
   finish_production
