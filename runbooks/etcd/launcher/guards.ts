@@ -118,7 +118,7 @@ export const GUARDS = {
   },
   'unrelated-change': {
     refuses:
-      'The run would also bootstrap a cluster, restart members for other settings, remove a listener or a name in a certificate, set up a load balancer or move its endpoint. Or it would use a port, an address or a binary that the members do not have yet.',
+      'The inventory has an edit that another runbook must apply first. Examples are a new cluster, other settings, a removed listener, a removed name in a certificate, or a new load balancer or endpoint. So are a port, an address or a binary that the members do not have yet.',
     check: (run, runbook) => [
       runbook.includes?.map(part => part.guardWhenIncluded?.(run, runbook)),
       runbook.guardWhenRunDirectly?.(run),
