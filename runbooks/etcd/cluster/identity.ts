@@ -77,13 +77,18 @@ export const uncoveredAddress = async (member: Member, next: Advice): Promise<Pr
   })
 }
 
+/** The member moves, and its machine no longer has the peer address that is in its settings. */
+export const hasLostOldAddress = async (member: Member): Promise<boolean> => {
+  const old = configuredPeerAddress(member)
+  return isIP(old) > 0 && old !== member.peerAddress && !(await interfaceWith(member, old))
+}
+
 /** A majority no longer has the addresses in the member list. Only a cluster with quorum can change that list. */
 export const lostPeerAddresses = async ({ members }: ClusterState): Promise<Problem | undefined> => {
-  const moved = await hostsWhere(members, async member => {
-    const old = configuredPeerAddress(member)
-    if (!member.hasData || member.status || !isIP(old) || old === member.peerAddress) return false
-    return !(await interfaceWith(member, old))
-  })
+  const moved = await hostsWhere(
+    members,
+    member => member.hasData && !member.status && hasLostOldAddress(member),
+  )
   if (moved.length < quorum(members.length)) return
   // The old prefix length is unknown. Routes to single addresses need none, and redirect no other traffic.
   const commands = await onAll(moved, async member => {

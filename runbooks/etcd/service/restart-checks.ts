@@ -12,6 +12,7 @@ import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import { harmfulSettings } from '../cluster/harmful-settings.ts'
 import { differentHistories, notCompared } from '../cluster/histories.ts'
+import { hasLostOldAddress } from '../cluster/identity.ts'
 import { hasLeader } from '../cluster/liveness.ts'
 import { UPDATE_INVENTORY, unlistedMembers } from '../cluster/member-list.ts'
 import { reportsNoLeader } from '../cluster/member-status.ts'
@@ -143,6 +144,8 @@ const notRestarting = (
 const hungDisk = async (member: Member) => {
   // An unverified change may be the cause, and its rollback needs a restart.
   if (member.hasUnverifiedChange || (await commits(member))) return
+  // Such a member can hear the leader, while its answers go into connections of the old address.
+  if (await hasLostOldAddress(member)) return
   const details = { because: 'its disk may hang, and then etcd cannot start again', next: STATUS }
   if (await isStalled(member)) return notRestarting(member, `${member.name} cannot commit writes`, details)
   // A learner never lists alarms.

@@ -5,6 +5,7 @@ import maintenance from '../../../../runbooks/14-maintenance.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { refusesWrites } from '../../../../runbooks/etcd/cluster/writes.ts'
 import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { cannotRestart } from '../../../../runbooks/etcd/service/restart-checks.ts'
 import { slowTest } from '../../simulation/slow.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 
@@ -30,6 +31,34 @@ for (const name of ['etcd1', 'etcd2', 'etcd3'])
         message: new RegExp(`${name} cannot commit writes`),
       })
     assert.deepEqual(w.log, [])
+  })
+
+for (const hasOldAddress of [true, false])
+  test(`a stalled member that moves ${hasOldAddress ? 'stays up with' : 'restarts without'} its old address`, async () => {
+    const before = withConfig()
+    const old = before.members[1]!.address
+    let isMoving = false
+    const w = await started(before, {
+      output: (_, script, host) => {
+        if (!isMoving || host.name !== 'etcd2') return
+        if (script.startsWith('ip -o addr')) return `2: eth0    inet ${hasOldAddress ? old : '10.0.0.52'}/24`
+        if (script.startsWith('probe_commit')) return 'stalled'
+      },
+    })
+    isMoving = true
+    const members = before.members.with(1, {
+      ...before.members[1]!,
+      address: '10.0.0.52',
+      peerAddress: '10.0.0.52',
+    })
+    await w.run(
+      async run => {
+        const problem = await cannotRestart((await inspect(run.cluster)).members[1]!)
+        assert.equal(/cannot commit writes/.test(problem?.message ?? ''), hasOldAddress)
+      },
+      [],
+      { ...before, members },
+    )
   })
 
 test('no member is restarted or defragmented during a CORRUPT alarm', async () => {
