@@ -21,6 +21,7 @@ import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
 import { compareVersions } from '../../../../runbooks/etcd/inventory/releases.ts'
 import { daysLeft, inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { formatRecord, parseRecord, revokedLocally } from '../../../../runbooks/etcd/pki/local-record.ts'
+import { leafDaysFile } from '../../../../runbooks/etcd/pki/profiles.ts'
 import { revokedOnMembers } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { retiredCas } from '../../../../runbooks/etcd/pki/serial-record.ts'
 import { runningEtcd } from '../../simulation/etcd.ts'
@@ -83,6 +84,8 @@ for (const version of RELEASES) {
     needs('xz', 'restic'),
     async t => {
       const w = storedBy(version, t)
+      delete w.cluster.pki.leafDays
+      rmSync(leafDaysFile(w.cluster), { force: true })
       const kept = () => [
         filesIn(w.cluster.pki.directory, /^(?!.*\.before-).*(-ca\.(crt|key)|password)$/),
         [...w.machines.values()].map(({ files }) => files.get(paths.revokedFile)?.text),
