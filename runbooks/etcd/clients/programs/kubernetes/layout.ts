@@ -153,6 +153,9 @@ async function editedManifest(node: Host, folder: ClientFolder, pod: Pod): Promi
   return { ...file, how: `set --etcd-servers=${servers.join(',')}`, changesEndpoints: true }
 }
 
+const readyzStatus = (node: Host, readyz: string[]) =>
+  node.output(sh`command -v curl >/dev/null && readyz_status ${readyz}`)
+
 /** A killed run can have stopped it. */
 async function untilStarted(node: Host) {
   const isMissing = async () =>
@@ -162,6 +165,14 @@ async function untilStarted(node: Host) {
     })
   const missing = await firstFailure(waitFor(node.cluster, isMissing))
   if (missing) throw missing
+
+  // It answers with 403 until it has loaded its roles.
+  const isStarting = async () => {
+    const apiserver = await findApiserver(node)
+    const status = apiserver && (await readyzStatus(node, readyzOf(apiserver)))
+    return status === '403' && refused(`${NAME} on ${node.name} still starts`)
+  }
+  await waitFor(node.cluster, isStarting)
 }
 
 export const layout: LayoutOf = async (node, folder, isResumed) => {
@@ -174,7 +185,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   const readyz = readyzOf(apiserver)
   const [{ paths, obstacle }, status] = await Promise.all([
     filesInFlags(node, folder, apiserver),
-    node.output(sh`command -v curl >/dev/null && readyz_status ${readyz}`),
+    readyzStatus(node, readyz),
   ])
   if (status === undefined) throw unknownLayout(`curl is not installed, so /readyz of ${NAME} cannot be read`)
   if (/^40[13]$/.test(status))
