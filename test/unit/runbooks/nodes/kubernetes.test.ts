@@ -49,17 +49,20 @@ describe('kube-apiserver', () => {
     assert.deepEqual([exit, restarted(s), hasCa(s, 'app1'), hasCa(s, 'app2')], [5, [], true, true])
   })
 
-  test('may refuse /readyz while it starts after a killed run', async t => {
+  test('may refuse /readyz after a killed run, but only while it starts', async t => {
     const s = await outdated()
     s.w.onRequest(() => void (restarted(s).length && s.w.killAfter(0)))
     await assert.rejects(s.run(ACCESS))
     s.w.onRequest(() => {})
     s.w.killAfter(Number.POSITIVE_INFINITY)
+    t.after(() => s.w.forge((_, __, honest) => honest))
+    s.w.forge((_, query, honest) => (query.includes('readyz_status') ? '403' : honest))
+    assert.match((await s.fails(ACCESS)).text, /refuses to show \/readyz/)
+
     s.w.forge((_, query, honest) => {
       const hasWaited = JSON.stringify(s.w.events).includes('still starts')
       return query.includes('readyz_status') && !hasWaited ? '403' : honest
     })
-    t.after(() => s.w.forge((_, __, honest) => honest))
     await s.run(ACCESS)
     assert.deepEqual([hasCa(s, 'app1'), hasCa(s, 'app2')], [true, true])
   })
