@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
-import { interfaceWith } from '../../../lib/resources/network.ts'
+import { addressesOf, interfaceWith } from '../../../lib/resources/network.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { attempt, groupsOf } from '../../../lib/util/functions.ts'
@@ -80,7 +80,9 @@ export const uncoveredAddress = async (member: Member, next: Advice): Promise<Pr
 /** The member moves, and its machine no longer has the peer address that is in its settings. */
 export const hasLostOldAddress = async (member: Member): Promise<boolean> => {
   const old = configuredPeerAddress(member)
-  return isIP(old) > 0 && old !== member.peerAddress && !(await interfaceWith(member, old))
+  if (!isIP(old) || old === member.peerAddress) return false
+  const addresses = await addressesOf(member)
+  return addresses.length > 0 && !addresses.some(({ address }) => address === old)
 }
 
 /** A majority no longer has the addresses in the member list. Only a cluster with quorum can change that list. */

@@ -33,15 +33,18 @@ for (const name of ['etcd1', 'etcd2', 'etcd3'])
     assert.deepEqual(w.log, [])
   })
 
-for (const hasOldAddress of [true, false])
-  test(`a stalled member that moves ${hasOldAddress ? 'stays up with' : 'restarts without'} its old address`, async () => {
+for (const [outcome, addresses] of Object.entries({
+  'stays up with its old address': `2: eth0    inet ${withConfig().members[1]!.address}/24`,
+  'stays up if its addresses are unknown': '',
+  'restarts without its old address': '2: eth0    inet 10.0.0.52/24',
+}))
+  test(`a stalled member that moves ${outcome}`, async () => {
     const before = withConfig()
-    const old = before.members[1]!.address
     let isMoving = false
     const w = await started(before, {
       output: (_, script, host) => {
         if (!isMoving || host.name !== 'etcd2') return
-        if (script.startsWith('ip -o addr')) return `2: eth0    inet ${hasOldAddress ? old : '10.0.0.52'}/24`
+        if (script.startsWith('ip -o addr')) return addresses
         if (script.startsWith('probe_commit')) return 'stalled'
       },
     })
@@ -54,7 +57,7 @@ for (const hasOldAddress of [true, false])
     await w.run(
       async run => {
         const problem = await cannotRestart((await inspect(run.cluster)).members[1]!)
-        assert.equal(/cannot commit writes/.test(problem?.message ?? ''), hasOldAddress)
+        assert.equal(/cannot commit writes/.test(problem?.message ?? ''), outcome.startsWith('stays up'))
       },
       [],
       { ...before, members },
