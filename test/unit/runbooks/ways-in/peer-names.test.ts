@@ -94,6 +94,20 @@ test(
   },
 )
 
+test('a restore keeps that name while the members trust a CA that has left the inventory', async () => {
+  const { site, world, old, run, required } = await sharingCa()
+  const [next, both] = [await newCa(), join(world.folder, 'both.crt')]
+  writeFileSync(both, old.certificate + next.certificate)
+  site.settings['pki.peerCa'] = { certificate: both, key: next.files.key }
+  await run('all')
+  await world.backUp()
+  site.settings['pki.peerCa'] = { certificate: next.files.certificate, key: next.files.key }
+  for (const last of [11, 12, 13]) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
+  world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
+  await run('09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo')
+  assert.deepEqual(required(), GUARDED)
+})
+
 test('a replaced member requires no name that the other members do not require', async () => {
   const { site, run, startRotation, required } = await sharingCa({ 'pki.guardPeers': false })
   await startRotation()
