@@ -54,8 +54,7 @@ export const inventoryIn = (
   return path
 }
 
-const CLIENTS =
-  '    access: { production: { kubernetes: true }, pg: { patroni: /service/ } }\n    authentication: false\n'
+const CLIENTS = '    access: { production: { kubernetes: true }, pg: { patroni: /service/ } }\n'
 
 const opensKeys = (book: string) => ['all', '05-pki', '13-client-access'].includes(book)
 
