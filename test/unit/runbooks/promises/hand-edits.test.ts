@@ -4,49 +4,14 @@ import cluster from '../../../../runbooks/04-cluster.ts'
 import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import all from '../../../../runbooks/all.ts'
-import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
 import { STYLES } from '../../../../runbooks/etcd/config/styles.ts'
-import { withoutCopyOfConfig } from '../../../../runbooks/etcd/config/unit.ts'
-import { readStatus } from '../../../../runbooks/etcd/health/status/status.ts'
 import { configFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { restartEtcd } from '../../../../runbooks/etcd/service/restart.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import type { Machine } from '../../simulation/machine.ts'
-import type { Hosts } from '../../simulation/simulation.ts'
 import { slowTest } from '../../simulation/slow.ts'
 import { restorable } from '../09-restore/restorable.ts'
+import { add, addFlag, type Edit, edit, findings, textOf } from './edits.ts'
 import { edited, lose, restarted, type Secured, secured, skipWaits, smaller, withEtcd } from './fixture.ts'
-
-type Edit = (text: string) => string
-
-const textOf = (w: Pick<Hosts, 'machines'>, at: number, path = configFile) =>
-  [...w.machines.values()][at - 1]!.files.get(path)!.text!
-const edit = (w: Pick<Hosts, 'machines' | 'write'>, at: number, change: Edit, path = configFile) =>
-  w.write(`etcd${at}`, path, change(textOf(w, at, path)))
-const add = (line: string) => (text: string) => `${text}${line}\n`
-const addFlag = (flag: string) => (text: string) => text.replace(' --name=', ` ${flag} --name=`)
-
-/** etcd2 restarts by hand with an edited file. Then the old file comes back. */
-const startWith = async (w: Secured, change: Edit, path = configFile) => {
-  const file = w.on('etcd2').files.get(path)!
-  edit(w, 2, change, path)
-  await w.run(({ members, change }) =>
-    change('Restart', [members[1]!], host => host.change`systemctl restart etcd.service`),
-  )
-  w.on('etcd2').files.set(path, file)
-  w.log.length = 0
-}
-
-const KINDS = ['harmful-setting', 'conflicting-settings', 'open-port', 'pending-restart', 'peer-url']
-const findings = async (w: Secured) => {
-  let lines = ''
-  await w.run(async run => {
-    const found = (await readStatus(run.cluster)).findings.filter(({ kind }) => KINDS.includes(kind))
-    lines = found.map(({ level, kind, message }) => `${level} ${kind}: ${message}`).join('\n')
-  })
-  return lines
-}
 
 const HARMFUL: [keyof typeof STYLES, string, Edit][] = [
   ['file', 'force-new-cluster', add('force-new-cluster: true')],
@@ -251,123 +216,5 @@ describe('No run starts etcd with a harmful edit', () => {
     w.write('etcd1', '/srv/etcd/member', '')
     await assert.rejects(w.restore(['--from-survivor']), { exit: 5, message: /name the data in .srv.etcd/ })
     assert.deepEqual(w.log, [])
-  })
-})
-
-const hex = (text: string) => Buffer.from(text).toString('hex')
-/** TLS records with a ServerHello, and with a ServerHelloDone. Their bodies are left out. */
-const [HELLO, REQUEST, DONE] = ['02', '0d', '0e'].map(type => `1603030004${type}000000`)
-
-describe('A member runs what its files have', () => {
-  const restartsOnlyEtcd2 = async (w: Secured, finding: RegExp) => {
-    assert.match(await findings(w), finding)
-    await w.run(all)
-    assert.deepEqual([restarted(w), await w.run(all)], [['etcd2'], 0])
-  }
-
-  for (const [style, finding, change] of [
-    ['file', /^warn pending-restart: etcd2 .* max-txn-ops$/, add('max-txn-ops: 5')],
-    ['file', /^fail open-port: .* trusted-ca-file/, text => text.replace(/.*client-ca.crt\n.*\n/, '')],
-    ['env', /^fail harmful-setting: .* runs with unsafe-no-fsync/, add('ETCD_UNSAFE_NO_FSYNC=true')],
-    ['flags', /^warn pending-restart: etcd2 .* log-level$/, addFlag('--log-level=debug')],
-    ['flags', /it runs .root.etcd$/, text => text.replace(/^ExecStart=\S+/m, 'ExecStart=/root/etcd')],
-  ] satisfies [keyof typeof STYLES, RegExp, Edit][])
-    test(`style ${style}: ${finding}`, slowTest(), async () => {
-      const w = await secured([`etcd: { style: ${style} }`])
-      await startWith(w, change, STYLES[style].path)
-      await restartsOnlyEtcd2(w, finding)
-    })
-
-  test('other arguments, and a replaced binary', async () => {
-    const w = await secured()
-    await startWith(w, text => text.replace(`file ${configFile}`, 'file /root/own.yaml'), unitFile)
-    await restartsOnlyEtcd2(w, /other arguments/)
-    w.log.length = 0
-    w.on('etcd2').startedWith!.push('replaced')
-    await restartsOnlyEtcd2(w, /binary was replaced/)
-  })
-
-  test('a member whose restart is queued has no process', async () => {
-    const w = await secured()
-    w.crash('etcd2')
-    w.on('etcd2').whileDown = { ActiveState: 'activating', SubState: 'auto-restart-queued' }
-    await w.run(async ({ members }) => assert.equal((await inspectMember(members[1]!)).hasProcess, false))
-  })
-
-  test('a process that cannot be read is not fine', async () => {
-    const w = await secured()
-    w.failReads((_, script) => script.startsWith('running_etcd'))
-    await assert.rejects(w.run(all), { exit: 1 })
-  })
-
-  for (const [answer, finding] of [
-    [`port 10.0.0.12:2379 ,${HELLO}${REQUEST}${DONE}\nport 127.0.0.1:2381 ${hex('HTTP/1.0 404')},\nfsyncs 3`],
-    [`port 10.0.0.12:2380 ,${HELLO}${DONE}`, /^fail open-port: .* without a certificate at 10.0.0.12:2380$/],
-    [`port 0.0.0.0:4001 ${hex('HTTP/1.0 200')},`, /^fail open-port: .* at 0.0.0.0:4001$/],
-    [`port 10.0.0.12:2379 ,${HELLO}`, /^warn pending-restart: .* unknown which clients/],
-    ['fsyncs 0', /^fail harmful-setting: .* unsafe-no-fsync/],
-  ] as [string, RegExp?][])
-    test(
-      `with a unit that makes no copy of etcd.yaml, the ports decide: ${finding ?? 'no change'}`,
-      slowTest(),
-      async () => {
-        const w: Secured = await secured([], {
-          output: (m, script) =>
-            script.startsWith('probe_etcd') && m === w.on('etcd2') ? answer : undefined,
-        })
-        edit(w, 2, withoutCopyOfConfig, unitFile)
-        await startWith(w, text => text)
-        if (finding) await restartsOnlyEtcd2(w, finding)
-        else assert.deepEqual([await w.run(all), restarted(w), await findings(w)], [1, [], ''])
-      },
-    )
-
-  for (const [error, from, to, cause] of [
-    [
-      'etcdserver: user name is empty',
-      'client-cert-auth: true',
-      'client-cert-auth: false',
-      'without client-cert-auth',
-    ],
-    [
-      'remote error: tls: unknown certificate authority',
-      'trusted-ca-file: /etc/etcd/ssl/client-ca.crt',
-      'trusted-ca-file: /root/ca.crt',
-      'with a wrong trusted-ca-file',
-    ],
-  ] as const)
-    for (const [book, words] of [
-      [cluster, ['--restart', '--limit', 'etcd2']],
-      [all, []],
-    ] as const)
-      test(
-        `${book.name} restarts a leader that rejects etcdctl because it was started ${cause}`,
-        slowTest(),
-        async () => {
-          const rejects = (m: Machine) => m.loaded?.includes(to)
-          const w: Secured = await secured([], {
-            output: (m, script) => (script === 'etcdctl_error' && rejects(m) ? `Error: ${error}` : undefined),
-            functions: { 'etcdctl move-leader': () => `Error: ${error}` },
-          })
-          await startWith(w, text => text.replace(from, to))
-          w.database.leader = 'etcd2'
-          const { message, details } = await w.run(maintenance).catch(error => error)
-          assert.match(
-            adviceText([message, details.next]),
-            new RegExp(`was started ${cause}.*04-cluster.ts --restart --limit etcd2$`, 's'),
-          )
-          await w.run(book, [...words])
-          assert.deepEqual([restarted(w), await findings(w)], [['etcd2'], ''])
-        },
-      )
-
-  test('a peer URL with another scheme fails status, and all.ts corrects it', async () => {
-    const w = await secured([], {
-      functions: { 'etcdctl member update': m => Object.assign(m, { peerUrl: undefined }) },
-    })
-    w.on('etcd1').peerUrl = 'http://10.0.0.11:2380'
-    assert.match(await findings(w), /^fail peer-url: .* http:..10.0.0.11:2380 for etcd1/)
-    await w.run(all)
-    assert.deepEqual([restarted(w), await findings(w)], [[], ''])
   })
 })
