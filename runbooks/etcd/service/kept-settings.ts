@@ -76,13 +76,12 @@ function peerNamesInUse(member: Member): Settings {
   const getsNewData = !member.hasData || member.operationMarker !== undefined
   const peers = settingsOf(serving(cluster).filter(other => other !== member && !isOutsider(other)))
   if (getsNewData && peers.length) return peerNamesOf(member, peers)
-  if (!cluster.pki.guardPeers) return {}
-  const own = managedSettings(member)
-  // A restore has no serving member, and a member may have lost its settings.
-  if (!own) return peerNamesOf(member, guarded)
   // A restore also works if the CA in the PKI directory is missing or damaged.
   const mayRotate = !isExternalCa(cluster, 'peer') && attempt(() => managedCas(cluster, 'peer').length) !== 1
-  return mayRotate ? peerNamesOf(member, [own]) : {}
+  if (!cluster.pki.guardPeers || !mayRotate) return {}
+  const own = managedSettings(member)
+  // A restore has no serving member, and a member may have lost its settings.
+  return peerNamesOf(member, own ? [own] : guarded)
 }
 
 /** An invalid value may be the reason why a member is stopped. etcd refuses cipher suites together with TLS 1.3. */

@@ -94,18 +94,26 @@ test(
   },
 )
 
-test('a restore keeps that name while the members trust a CA that has left the inventory', async () => {
-  const { site, world, old, run, required } = await sharingCa()
-  const [next, both] = [await newCa(), join(world.folder, 'both.crt')]
-  writeFileSync(both, old.certificate + next.certificate)
-  site.settings['pki.peerCa'] = { certificate: both, key: next.files.key }
-  await run('all')
+test('after a rotation, 04-cluster starts a member that has lost its settings', slowTest(), async () => {
+  const { world, run, required } = await sharingCa()
+  await run('12-rotate-certificates', '--ca', 'peer')
+  world.w.machines.get('10.0.0.13:22')!.runs = false
+  world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
+  await run('04-cluster')
+  assert.equal(required()[2], undefined)
+})
+
+test('a restore does not copy a name that only one member requires', slowTest(), async () => {
+  const site = settingsOf({ members: { etcd1: 11, etcd2: 12, etcd3: 13 }, balancers: {}, settings: {} })
+  const world = createWorld(site)
+  await world.run(site, 'all')
   await world.backUp()
-  site.settings['pki.peerCa'] = { certificate: next.files.certificate, key: next.files.key }
+  const file = world.w.machines.get('10.0.0.11:22')!.files.get(configFile)!
+  file.text = file.text!.replace('peer-transport-security:\n', '$&  allowed-cn: [other]\n')
   for (const last of [11, 12, 13]) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
   world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
-  await run('09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo')
-  assert.deepEqual(required(), GUARDED)
+  await world.run(site, '09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo')
+  assert.equal(world.flags()[2]!['peer-cert-allowed-cn'], undefined)
 })
 
 test('a replaced member requires no name that the other members do not require', async () => {
