@@ -44,7 +44,7 @@ const LINE =
   /^(?:(load-balancer|client|password|ca):(\w[\w.@-]*)|([a-z\d][a-z\d-]*) ([\w:][\w.:-]*)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?( unconfirmed)?$/gm
 
 /** Skips unknown lines. Only the fingerprint of a CA can start with a zero byte. */
-export const parseRecord = (text = ''): Recorded[] =>
+const entriesIn = (text: string): Recorded[] =>
   [...text.matchAll(LINE)]
     .filter(([, kind, , , , serial = '']) => kind === 'ca' || !serial.startsWith('00'))
     .map(([, kind = 'member', name, member, address, serial = '', local, retired, unconfirmed]) => ({
@@ -57,6 +57,12 @@ export const parseRecord = (text = ''): Recorded[] =>
       ...(unconfirmed && { isUnconfirmed: true }),
     }))
 
+// A run reads the same records many times.
+const parsed = memoize(entriesIn)
+
+/** The entries of a record's text. Callers must not change them. */
+export const parseRecord = (text = ''): Recorded[] => [...parsed(text)]
+
 const lineOf = ({ kind, name, address, serial, isLocal, isRetired, isUnconfirmed }: Recorded): string => {
   const owner = kind === 'member' ? `${name} ${address}` : `${kind}:${name}`
   const words = [owner, serial, isLocal && 'local', isRetired && 'retired', isUnconfirmed && 'unconfirmed']
@@ -65,7 +71,7 @@ const lineOf = ({ kind, name, address, serial, isLocal, isRetired, isUnconfirmed
 
 /** Sorted lines, so that equal records are equal files. The unknown lines of `before` stay: a later release may need them. */
 export const formatRecord = (entries: Recorded[], before = ''): string => {
-  const unknown = (before.match(/.+/g) ?? []).filter(line => !parseRecord(line).length)
+  const unknown = (before.match(/.+/g) ?? []).filter(line => !entriesIn(line).length)
   const lines = new Set([...entries.map(lineOf), ...unknown])
   return [...lines]
     .map(line => `${line}\n`)
@@ -76,10 +82,11 @@ export const formatRecord = (entries: Recorded[], before = ''): string => {
 /** One entry for each owner and certificate. It is retired or confirmed if any of its duplicates is. */
 export const mergeRecords = (entries: Recorded[]): Recorded[] => {
   const keyOf = ({ kind, name, serial }: Recorded) => `${kind} ${name} ${serial}`
-  const retired = new Set(entries.filter(({ isRetired }) => isRetired).map(keyOf))
-  const confirmed = entries.filter(({ isUnconfirmed }) => !isUnconfirmed)
-  const distinct = new Map([...entries, ...confirmed].map(one => [keyOf(one), one]))
-  return [...distinct].map(([key, one]) => ({ ...one, isLocal: false, isRetired: retired.has(key) }))
+  return [...Map.groupBy(entries, keyOf).values()].map(same => ({
+    ...(same.findLast(({ isUnconfirmed }) => !isUnconfirmed) ?? same.at(-1)!),
+    isLocal: false,
+    isRetired: same.some(({ isRetired }) => isRetired),
+  }))
 }
 
 /** The entry of a CA certificate in PEM. `name` is `client` or `peer`. */

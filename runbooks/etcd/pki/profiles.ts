@@ -1,7 +1,8 @@
-import { createPublicKey, type KeyObject } from 'node:crypto'
+import type { KeyObject } from 'node:crypto'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { textOf } from '../../../lib/resources/local-files.ts'
+import { memoize } from '../../../lib/util/functions.ts'
 import { type ClusterSpec, type HostSpec, srvTarget } from '../inventory/cluster.ts'
 import { type Ca, type CaKind, hasProvidedCertificates } from './ca.ts'
 import {
@@ -60,16 +61,19 @@ const leaf = (
 const caName = (cluster: ClusterSpec, kind: CaKind, id: string) =>
   named(cluster.name, `etcd ${kind} CA ${id}`)
 
+const shortIdOf = (key: KeyObject) => keyIdentifier(key).toString('hex').slice(0, 8)
+const shortIdIn = memoize(pem => shortIdOf(certificatesIn(pem)[0]!.publicKey))
+
 /** A CA. Its name contains a part of its key identifier, so two CAs never have the same name. */
 export const caSpec = (cluster: ClusterSpec, kind: CaKind, key: KeyObject): CertificateSpec => {
-  const name = caName(cluster, kind, keyIdentifier(key).toString('hex').slice(0, 8))
+  const name = caName(cluster, kind, shortIdOf(key))
   return { ...leaf(cluster, name, [], []), days: cluster.pki.caDays, isCa: true }
 }
 
 /** Whether the runbooks created this CA for this cluster, and no other CA has cross-signed it. pki/ can also have a copy of any CA. */
-const servesOnlyThisCluster = (cluster: ClusterSpec, kind: CaKind, { files, facts, key, chain }: Ca) =>
+const servesOnlyThisCluster = (cluster: ClusterSpec, kind: CaKind, { files, facts, chain }: Ca) =>
   !files.given &&
-  facts.commonName === caSpec(cluster, kind, createPublicKey(key)).commonName &&
+  facts.commonName === caName(cluster, kind, shortIdIn(facts.pem)) &&
   certificatesIn(chain)
     .map(({ issuer }) => nameOf(issuer))
     .every(name => name === caName(cluster, kind, name.slice(-8)))

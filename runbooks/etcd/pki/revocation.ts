@@ -9,7 +9,7 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { attempt } from '../../../lib/util/functions.ts'
+import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
 import { advertisedEndpoints } from './advertised.ts'
@@ -42,10 +42,12 @@ export const revokedButInUse = async (host: Host): Promise<Problem | undefined> 
 
 const crlAsBase64 = (host: Host) => host.output(sh`base64 -w 0 ${revokedFile}`)
 
+const decoded = memoize(base64 => attempt((): readonly string[] => decodeCrl(Buffer.from(base64, 'base64'))))
+
 /** The serial numbers in a member's CRL. Undefined for a missing or corrupt CRL. */
 const readCrl = async (host: Host) => {
   const text = await crlAsBase64(host)
-  return text === undefined ? undefined : attempt(() => decodeCrl(Buffer.from(text, 'base64')))
+  return text === undefined ? undefined : decoded(text)
 }
 
 /** Whether a member has a CRL that cannot be parsed. */
