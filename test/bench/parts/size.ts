@@ -28,7 +28,7 @@ const NEW_CLIENTS = '13-client-access, new clients'
 
 /** The ratios compare these with a cluster without clients. So they are measured several times. */
 const COMPARED = ['all', 'status']
-const ROUNDS = 3
+const ROUNDS = 7
 
 /** Each runbook on one cluster, at the usual size and at ten times that size. */
 export const size: Part = bench =>
