@@ -22,11 +22,11 @@ export const withHosts = <T>(use: (lab: TestLab) => Promise<T>, name = 'bench'):
   withLab(name, THREE_AND_ONE, use)
 
 /** The same, after all.ts. */
-export const withCluster = <T>(use: (lab: TestLab) => Promise<T>): Promise<T> =>
+export const withCluster = <T>(use: (lab: TestLab) => Promise<T>, name?: string): Promise<T> =>
   withHosts(async lab => {
     await timed(chain(lab.inventory))
     return use(lab)
-  })
+  }, name)
 
 /** The same, with Python on the hosts and Ansible on this machine. */
 export const withAnsibleHosts = <T>(

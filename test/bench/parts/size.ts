@@ -4,7 +4,7 @@ import type { TestLab } from '../../reliability/lab.ts'
 import { chain, preview, runbook } from '../commands.ts'
 import { benchLab, inventoryWith, withCluster } from '../lab.ts'
 import { type Command, timed } from '../measure.ts'
-import { type Run, runOf } from '../results.ts'
+import { type Run, runOf, type Sample } from '../results.ts'
 import type { Bench, Part } from '../rounds.ts'
 import { addBackups, addCertificates, clients, otherClusters, range } from '../size/inputs.ts'
 
@@ -12,7 +12,7 @@ const USUAL = { clients: 50, certificates: 100, backups: 31, clusters: 200 }
 
 /** These have nothing to change. */
 const IDLE = `00-preflight 01-install 02-unit 03-datadir 04-cluster 05-pki 06-tls 07-haproxy 08-backup
-  10-upgrade 11-members 13-client-access 17-adopt all status`.split(/\s+/)
+  10-upgrade 11-members 13-client-access 17-adopt`.split(/\s+/)
 
 /** These would change something. 16-move is missing, because it needs a cluster that another tool runs. */
 const PREVIEWS = [
@@ -24,48 +24,40 @@ const PREVIEWS = [
   '19-remove',
 ]
 
-const NEW_CLIENTS = '13-client-access, new clients'
-
-/** The ratios compare these with a cluster without clients. So they are measured several times. */
+/** These take turns with the same runbook on a cluster without clients. */
 const COMPARED = ['all', 'status']
 const ROUNDS = 7
 
 /** Each runbook on one cluster, at the usual size and at ten times that size. */
 export const size: Part = bench =>
-  withCluster(async lab => {
-    const empty: Run[] = []
-    for (const name of COMPARED) empty.push(await measured(bench, 0, name, runbook(name, lab.inventory)))
-    const usual = await grow(bench, lab, 0, 1)
-    const tenfold = await grow(bench, lab, 1, 10)
-    const worst = (value: (run: Run) => number) =>
-      Math.max(...usual.map((run, at) => value(tenfold[at]!) / value(run)))
-    const time = (runs: Run[], name: string) => runs.find(run => run.name === name)!.median
-    const slowdown = (runs: Run[]) => Math.max(...COMPARED.map(name => time(runs, name) / time(empty, name)))
-    return {
-      runs: usual.flatMap((run, at) => [run, tenfold[at]!]),
-      ratios: {
-        size_time: worst(run => run.median),
-        size_memory: worst(run => run.peakMb!),
-        clients_50: slowdown(usual),
-        clients_500: slowdown(tenfold),
-        clients_new: time(usual, NEW_CLIENTS) / time(empty, 'all'),
-      },
-    }
-  })
-
-/** `size` is the multiple of the usual size. */
-const measured = async (bench: Bench, size: number, name: string, command: Command): Promise<Run> => {
-  const samples = []
-  for (const _ of range(0, COMPARED.includes(name) ? ROUNDS : 1)) {
-    const sample = await timed(command)
-    bench.tell(`${name} × ${size}`, sample.ms, `CPU ${sample.cpuMs} ms, ${sample.peakMb} MB`)
-    samples.push(sample)
-  }
-  return runOf('size', name, samples, size)
-}
+  withCluster(
+    empty =>
+      withCluster(async lab => {
+        const usual = await grow(bench, { lab, empty }, 0, 1)
+        const tenfold = await grow(bench, { lab, empty }, 1, 10)
+        const worst = (value: (run: Run) => number) =>
+          Math.max(...usual.runs.map((run, at) => value(tenfold.runs[at]!) / value(run)))
+        return {
+          runs: usual.runs.flatMap((run, at) => [run, tenfold.runs[at]!]),
+          ratios: {
+            size_time: worst(run => run.median),
+            size_memory: worst(run => run.peakMb!),
+            clients_50: usual.slowdown,
+            clients_500: tenfold.slowdown,
+            clients_new: usual.newClients,
+          },
+        }
+      }),
+    'bench-empty',
+  )
 
 /** Takes the cluster from one multiple of the usual size to another, and measures each runbook. */
-const grow = async (bench: Bench, lab: TestLab, from: number, to: number): Promise<Run[]> => {
+const grow = async (
+  bench: Bench,
+  { lab, empty }: Record<'lab' | 'empty', TestLab>,
+  from: number,
+  to: number,
+) => {
   const { scratch } = await benchLab(lab)
   const inventoryOf = (others = {}) =>
     inventoryWith(lab, scratch, (cluster, clusters) => {
@@ -76,19 +68,38 @@ const grow = async (bench: Bench, lab: TestLab, from: number, to: number): Promi
   const [inventory, fleet] = [await inventoryOf(), await inventoryOf(otherClusters(to * USUAL.clusters))]
   const cluster = selectClusters(load(inventory), undefined)[0]!
   const added = (usual: number) => range(from * usual, to * usual)
+  const sample = async (name: string, command: Command) => {
+    const result = await timed(command)
+    bench.tell(name, result.ms, `CPU ${result.cpuMs} ms, ${result.peakMb} MB`)
+    return result
+  }
+  const withoutClients = (name: string) => sample(`${name}, no clients`, runbook(name, empty.inventory))
   const runs: Run[] = []
   const measure = async (name: string, command: Command) =>
-    runs.push(await measured(bench, to, name, command))
+    runs.push(runOf('size', name, [await sample(`${name} × ${to}`, command)], to))
+  const slowdownOf = async (name: string) => {
+    const [without, grown]: [Sample[], Sample[]] = [[], []]
+    for (const _ of range(0, ROUNDS)) {
+      without.push(await withoutClients(name))
+      grown.push(await sample(`${name} × ${to}`, runbook(name, inventory)))
+    }
+    runs.push(runOf('size', name, grown, to))
+    return runs.at(-1)!.median / runOf('size', name, without).median
+  }
 
-  await measure(NEW_CLIENTS, runbook('13-client-access', inventory, '--yes'))
+  const before = await withoutClients('all')
+  await measure('13-client-access, new clients', runbook('13-client-access', inventory, '--yes'))
+  const newClients = runs[0]!.median / runOf('size', 'all', [before, await withoutClients('all')]).median
   await addCertificates(cluster, added(USUAL.certificates))
   await addBackups(lab, cluster, added(USUAL.backups))
   await measure('all, new revocations', chain(inventory))
   for (const name of IDLE) await measure(name, runbook(name, inventory))
+  const slowdowns = []
+  for (const name of COMPARED) slowdowns.push(await slowdownOf(name))
   for (const line of PREVIEWS) {
     const [name = '', ...flags] = line.split(' ')
     await measure(`${line} --dry-run`, preview(name, inventory, ...flags))
   }
   await measure('01-install, many clusters', runbook('01-install', fleet, '--cluster', cluster.name))
-  return runs
+  return { runs, newClients, slowdown: Math.max(...slowdowns) }
 }
