@@ -100,8 +100,10 @@ export const sizingTable = ({ sizing = [] }: Results): string => {
     seconds(value('restoreMs')),
     seconds(value('outageMs')),
   ]
-  const extrapolated = (key: keyof Sizing) =>
-    largest[key] + (LIMIT_GB - largest.gb) * Math.max(0, slope(sizing.map(size => [size.gb, size[key]])))
+  // The write-ahead log varies, which can flatten the slope of the data directory.
+  const perGb = (key: keyof Sizing) =>
+    Math.max(key === 'data' ? 1e9 : 0, slope(sizing.map(size => [size.gb, size[key]])))
+  const extrapolated = (key: keyof Sizing) => largest[key] + (LIMIT_GB - largest.gb) * perGb(key)
   const rows = sizing.map(size => row(`${size.gb} GB`, key => size[key]))
   if (sizing.length > 1 && largest.gb < LIMIT_GB) rows.push(row(`${LIMIT_GB} GB, extrapolated`, extrapolated))
   return markdownTable(

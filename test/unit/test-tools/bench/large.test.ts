@@ -69,6 +69,11 @@ test('the row for 8 GB is marked as extrapolated, and needs two measured sizes',
   assert.equal(lastRow(1), '| 1 GB | 1.0 GB | 2.0 GB | 2.0 GB | 35 s | 4 s |')
 })
 
+test('an extrapolated data directory is never smaller than its database', () => {
+  const sizing = [{ ...size(1), data: 1.5e9 }, size(2)]
+  assert.match(sizingTable({ ...NOTHING, sizing }), /extrapolated \| 8\.0 GB/)
+})
+
 test('measuring another part keeps the sizing', () => {
   const measured = { at: '', version: '1.0.0', commit: '', quick: false, cores: 2, seconds: 7 }
   const before = merged(NOTHING, 'large', { runs: [], ratios: {}, sizing: [size(1)] }, measured)
