@@ -4,8 +4,8 @@ import type { TestLab } from '../../reliability/lab.ts'
 import { chain, preview, runbook } from '../commands.ts'
 import { benchLab, inventoryWith, withCluster } from '../lab.ts'
 import { type Command, timed } from '../measure.ts'
-import { type Run, runOf, type Sample } from '../results.ts'
-import type { Bench, Part } from '../rounds.ts'
+import { type Run, runOf } from '../results.ts'
+import { type Bench, interleaved, type Part } from '../rounds.ts'
 import { addBackups, addCertificates, clients, otherClusters, range } from '../size/inputs.ts'
 
 const USUAL = { clients: 50, certificates: 100, backups: 31, clusters: 200 }
@@ -57,7 +57,7 @@ const grow = async (
   { lab, empty }: Record<'lab' | 'empty', TestLab>,
   from: number,
   to: number,
-) => {
+): Promise<{ runs: Run[]; newClients: number; slowdown: number }> => {
   const { scratch } = await benchLab(lab)
   const inventoryOf = (others = {}) =>
     inventoryWith(lab, scratch, (cluster, clusters) => {
@@ -78,13 +78,14 @@ const grow = async (
   const measure = async (name: string, command: Command) =>
     runs.push(runOf('size', name, [await sample(`${name} × ${to}`, command)], to))
   const slowdownOf = async (name: string) => {
-    const [without, grown]: [Sample[], Sample[]] = [[], []]
-    for (const _ of range(0, ROUNDS)) {
-      without.push(await withoutClients(name))
-      grown.push(await sample(`${name} × ${to}`, runbook(name, inventory)))
-    }
-    runs.push(runOf('size', name, grown, to))
-    return runs.at(-1)!.median / runOf('size', name, without).median
+    const contestants = [
+      { name: 'empty', measure: () => withoutClients(name) },
+      { name: 'grown', measure: () => sample(`${name} × ${to}`, runbook(name, inventory)) },
+    ]
+    const samples = await interleaved(contestants, ROUNDS, () => {})
+    const grown = runOf('size', name, samples.get('grown')!, to)
+    runs.push(grown)
+    return grown.median / runOf('size', name, samples.get('empty')!).median
   }
 
   const before = await withoutClients('all')
