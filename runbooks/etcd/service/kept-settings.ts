@@ -66,7 +66,8 @@ function peerNames(member: Member, now: Flags, wanted: Flags): Protective[] {
 
 /**
  * While a CA of clients leaves the peer port, the inventory has no name for the peers, but the members still need one.
- * A member that joins gets the names of the serving members. During a rotation, each other member keeps its names.
+ * A member that joins gets the names of the serving members. Each other member keeps its names during a rotation,
+ * or if it starts with that CA.
  */
 function peerNamesInUse(member: Member): Settings {
   const { cluster } = member
@@ -78,7 +79,7 @@ function peerNamesInUse(member: Member): Settings {
   if (getsNewData && peers.length) return peerNamesOf(member, peers)
   // A restore also works if the CA in the PKI directory is missing or damaged.
   const mayRotate = !isExternalCa(cluster, 'peer') && attempt(() => managedCas(cluster, 'peer').length) !== 1
-  if (!cluster.pki.guardPeers || !mayRotate) return {}
+  if (!cluster.pki.guardPeers || !(mayRotate || cluster.withSharedCa.includes(member))) return {}
   const own = managedSettings(member)
   // A restore has no serving member, and a member may have lost its settings.
   return peerNamesOf(member, own ? [own] : guarded)

@@ -79,20 +79,43 @@ for (const [state, damage] of Object.entries({
     assert.deepEqual(required(), GUARDED)
   })
 
+/** The members trust the shared CA and the user's own peer CA. The inventory has only the own CA. */
+const leavingSharedCa = async () => {
+  const cluster = await sharingCa()
+  const { site, world, old, run } = cluster
+  const [next, both] = [await newCa(), join(world.folder, 'both.crt')]
+  writeFileSync(both, old.certificate + next.certificate)
+  site.settings['pki.peerCa'] = { certificate: both, key: next.files.key }
+  await run('all')
+  await world.backUp()
+  site.settings['pki.peerCa'] = { certificate: next.files.certificate, key: next.files.key }
+  return cluster
+}
+
 test(
   'a replaced member requires that name while it trusts a CA that has left the inventory',
   slowTest(),
   async () => {
-    const { site, world, old, run, required } = await sharingCa()
-    const [next, both] = [await newCa(), join(world.folder, 'both.crt')]
-    writeFileSync(both, old.certificate + next.certificate)
-    site.settings['pki.peerCa'] = { certificate: both, key: next.files.key }
-    await run('all')
-    site.settings['pki.peerCa'] = { certificate: next.files.certificate, key: next.files.key }
+    const { run, required } = await leavingSharedCa()
     await run('11-members', '--replace', 'etcd3')
     assert.deepEqual(required(), GUARDED)
   },
 )
+
+for (const { stopped, words } of [
+  { stopped: [13], words: ['04-cluster'] },
+  { stopped: [11, 12, 13], words: ['09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo'] },
+])
+  test(`so does a member that has lost its settings, in ${words[0]}`, slowTest(), async () => {
+    const { world, run, required } = await leavingSharedCa()
+    for (const last of stopped) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
+    world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
+    await run(words[0]!, ...words.slice(1))
+    assert.deepEqual(required(), GUARDED)
+
+    await run('all')
+    assert.deepEqual(required(), OPEN)
+  })
 
 test('after a rotation, 04-cluster starts a member that has lost its settings', slowTest(), async () => {
   const { world, run, required } = await sharingCa()
