@@ -4,7 +4,7 @@ import type { Options } from './case.ts'
 import type { Results } from './results.ts'
 
 /** What `npm run reliability -- --help` shows. */
-export const HELP = `npm run reliability                       delete the results, and run all cases (about four hours)
+export const HELP = `npm run reliability                       delete the results, and run all cases (about five hours)
 npm run reliability -- --resume           run the cases that have not passed yet
 npm run reliability -- --only N2          repeat the cases with this word in their id or lane
 npm run reliability -- --all-boundaries   kill at every boundary on lab hosts too (about a day)
