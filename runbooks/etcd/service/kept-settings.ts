@@ -72,8 +72,8 @@ function peerNames(member: Member, now: Flags, wanted: Flags): Protective[] {
 function peerNamesInUse(member: Member): Settings {
   const { cluster } = member
   const settingsOf = (members: Member[]) => members.map(managedSettings).filter(flags => flags !== undefined)
-  const guarded = settingsOf(cluster.members).filter(hasAllowedPeerNames)
-  if (!guarded.length || hasAllowedPeerNames(wantedFlags(member))) return {}
+  const all = settingsOf(cluster.members)
+  if (!all.some(hasAllowedPeerNames) || hasAllowedPeerNames(wantedFlags(member))) return {}
   const getsNewData = !member.hasData || member.operationMarker !== undefined
   const peers = settingsOf(serving(cluster).filter(other => other !== member && !isOutsider(other)))
   if (getsNewData && peers.length) return peerNamesOf(member, peers)
@@ -82,7 +82,7 @@ function peerNamesInUse(member: Member): Settings {
   if (!cluster.pki.guardPeers || !(mayRotate || cluster.withSharedCa.includes(member))) return {}
   const own = managedSettings(member)
   // A restore has no serving member, and a member may have lost its settings.
-  return peerNamesOf(member, own ? [own] : guarded)
+  return peerNamesOf(member, own ? [own] : all)
 }
 
 /** An invalid value may be the reason why a member is stopped. etcd refuses cipher suites together with TLS 1.3. */

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { readError } from '../../../../lib/ssh/read-error.ts'
+import { certificateRecord, configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { CA_KINDS } from '../../../../runbooks/etcd/pki/ca.ts'
 import { addNextCa, isRotating } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { settingsOf } from '../../../reliability/features/features.ts'
@@ -15,6 +16,7 @@ import { daysAgo } from './fixture.ts'
 
 const GUARDED = Array(3).fill('demo etcd peer')
 const OPEN = Array(3).fill(undefined)
+const RESTORE = ['--snapshot', 'latest', '--confirm-cluster', 'demo']
 const newCa = () => authority('ecdsa-p256', daysAgo(1))
 
 const sharingCa = async (settings: Settings = {}) => {
@@ -75,13 +77,13 @@ for (const [state, damage] of Object.entries({
     damage(join(world.folder, 'pki/demo/peer-ca.crt'))
     for (const last of [11, 12, 13]) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
     world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
-    await run('09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo')
+    await run('09-restore', ...RESTORE)
     assert.deepEqual(required(), GUARDED)
   })
 
 /** The members trust the shared CA and the user's own peer CA. The inventory has only the own CA. */
-const leavingSharedCa = async () => {
-  const cluster = await sharingCa()
+const leavingSharedCa = async (settings?: Settings) => {
+  const cluster = await sharingCa(settings)
   const { site, world, old, run } = cluster
   const [next, both] = [await newCa(), join(world.folder, 'both.crt')]
   writeFileSync(both, old.certificate + next.certificate)
@@ -104,18 +106,24 @@ test(
 
 for (const { stopped, words } of [
   { stopped: [13], words: ['04-cluster'] },
-  { stopped: [11, 12, 13], words: ['09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo'] },
+  { stopped: [], words: ['04-cluster'] },
+  { stopped: [11, 12, 13], words: ['09-restore', ...RESTORE] },
+  { stopped: [], words: ['09-restore', ...RESTORE] },
 ])
-  test(`so does a member that has lost its settings, in ${words[0]}`, slowTest(), async () => {
-    const { world, run, required } = await leavingSharedCa()
-    for (const last of stopped) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
-    world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
-    await run(words[0]!, ...words.slice(1))
-    assert.deepEqual(required(), GUARDED)
+  test(
+    `so does a member that has lost its settings, in ${words[0]} with ${stopped.length} stopped`,
+    slowTest(),
+    async () => {
+      const { world, run, required } = await leavingSharedCa()
+      for (const last of stopped) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
+      world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
+      await run(words[0]!, ...words.slice(1))
+      assert.deepEqual(required(), GUARDED)
 
-    await run('all')
-    assert.deepEqual(required(), OPEN)
-  })
+      await run('all')
+      assert.deepEqual(required(), OPEN)
+    },
+  )
 
 test('after a rotation, 04-cluster starts a member that has lost its settings', slowTest(), async () => {
   const { world, run, required } = await sharingCa()
@@ -127,17 +135,32 @@ test('after a rotation, 04-cluster starts a member that has lost its settings', 
 })
 
 test('a restore does not copy a name that only one member requires', slowTest(), async () => {
-  const site = settingsOf({ members: { etcd1: 11, etcd2: 12, etcd3: 13 }, balancers: {}, settings: {} })
-  const world = createWorld(site)
-  await world.run(site, 'all')
-  await world.backUp()
+  const { site, world, run, required } = await leavingSharedCa({ 'pki.guardPeers': false })
+  site.settings['pki.guardPeers'] = true
   const file = world.w.machines.get('10.0.0.11:22')!.files.get(configFile)!
   file.text = file.text!.replace('peer-transport-security:\n', '$&  allowed-cn: [other]\n')
   for (const last of [11, 12, 13]) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
   world.w.machines.get('10.0.0.13:22')!.files.delete(configFile)
-  await world.run(site, '09-restore', '--snapshot', 'latest', '--confirm-cluster', 'demo')
-  assert.equal(world.flags()[2]!['peer-cert-allowed-cn'], undefined)
+  await run('09-restore', ...RESTORE)
+  assert.equal(required()[2], undefined)
 })
+
+test(
+  'a restore keeps the names if a stopped member cannot read its record of certificates',
+  slowTest(),
+  async () => {
+    const { world, run, required } = await sharingCa()
+    await world.backUp()
+    for (const last of [11, 12, 13]) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
+    world.w.forge((host, query, honest) =>
+      host.name === 'etcd3' && query === `text ${certificateRecord.member}`
+        ? readError(host, query, `cat: ${certificateRecord.member}: Input/output error`)
+        : honest,
+    )
+    await run('09-restore', ...RESTORE)
+    assert.deepEqual(required(), GUARDED)
+  },
+)
 
 test('a replaced member requires no name that the other members do not require', async () => {
   const { site, run, startRotation, required } = await sharingCa({ 'pki.guardPeers': false })
