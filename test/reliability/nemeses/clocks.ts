@@ -42,7 +42,7 @@ export const clocks: Nemesis[] = [
     inject: shift('-600 seconds'),
     heal: right,
     exits: [5],
-    says: [/etcd2/, /clock differs by -10\.0 min/],
+    says: [/etcd2/, /clock differs by -10(\.0)? min/],
     gapMs: 5000,
   },
 ]

@@ -14,15 +14,15 @@ const MEMBERS = { etcd1: 11, etcd2: 12, etcd3: 13 }
 const NAME = ['--yes', '--confirm-cluster', 'demo']
 
 /** `old` runs a runbook with the inventory from before the feature, and `current` with the feature. No run has a terminal. */
-async function withFeature(name: string, members: Site['members'] = MEMBERS) {
+async function withFeature(name: string, members: Site['members'] = MEMBERS, common: Site['settings'] = {}) {
   const { settings = {}, balancers = {}, before = {} } = FEATURES[name]!
-  const site = { members, balancers, settings }
+  const site = { members, balancers, settings: { ...common, ...settings } }
   const world = createWorld(settingsOf(site))
   const now = operator(world, site)
   await setUp(now)
   await world.backUp()
   world.w.closeTerminal()
-  const old = operator(world, structuredClone({ members, balancers: {}, settings: {}, ...before }))
+  const old = operator(world, structuredClone({ members, balancers: {}, settings: common, ...before }))
   const warnings = () =>
     world.w.events.flatMap(one => (one.event === 'warning' ? one.message : [])).join('\n')
   return { world, old, current: now.once, warnings }
@@ -101,15 +101,6 @@ const EMERGENCIES: [title: string, feature: string, work: (cluster: Cluster) => 
     },
   ],
   [
-    'renews the certificates with the virtual IP, in a nightly job',
-    'virtual IP',
-    async ({ world, old }) => {
-      world.skipDays(300)
-      await assert.rejects(old.once('05-pki'), NOT_ENDING)
-      assert.equal(world.w.log.filter(line => /put_pair \S+server/.test(line)).length, 6)
-    },
-  ],
-  [
     'replaces the certificates, and keeps the names of the load balancers',
     'load balancers',
     ({ old }) => assert.rejects(old.once('12-rotate-certificates', '--yes'), NOT_ENDING),
@@ -141,6 +132,15 @@ for (const [title, feature, work] of sampleOf(EMERGENCIES, 20, 1))
     const cluster = await withFeature(feature)
     await work(cluster)
     assert.equal(await cluster.current('all', '--dry-run'), 0)
+  })
+
+for (const feature of thorough('virtual IP'))
+  test(`an old inventory renews the certificates with the ${feature}, in a nightly job`, async () => {
+    const { world, old, current } = await withFeature(feature, MEMBERS, { 'pki.leafDays': 365 })
+    world.skipDays(300)
+    await assert.rejects(old.once('05-pki'), NOT_ENDING)
+    assert.equal(world.w.log.filter(line => /put_pair \S+server/.test(line)).length, 6)
+    assert.equal(await current('all', '--dry-run'), 0)
   })
 
 for (const feature of thorough('restic', 'backup.keepDaily'))
