@@ -7,6 +7,12 @@ type Killable = { killAfter: (commands: number) => void }
 export const sampleOf = <Row>(rows: readonly Row[], every: number, shift = 0): Row[] =>
   rows.filter((_, at) => process.env['KILL_AT'] === 'all' || at % every === shift % every)
 
+/** Whether this process takes the nth piece of a long file. SHARD=2/8 takes the second of every eight. */
+export const isInShard = (at: number): boolean => {
+  const [shard, of] = (process.env['SHARD'] ?? '1/1').split('/').map(Number)
+  return at % of! === shard! - 1
+}
+
 /** A sample of `count` kill points, two at most. It starts half a step in, because a kill before the first command shows little. */
 export const moments = (count: number, every: number): number[] => {
   const step = Math.max(every, Math.ceil(count / 2))

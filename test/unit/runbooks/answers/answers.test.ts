@@ -6,7 +6,7 @@ import { runbookCommand, warning } from '../../../../lib/errors/problem.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Runbook } from '../../../../lib/steps/run.ts'
 import { filesIn, textOf } from '../../project/docs/files.ts'
-import { sampleOf } from '../../simulation/kill.ts'
+import { isInShard, sampleOf } from '../../simulation/kill.ts'
 import { needs } from '../../simulation/needs.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { withConfig } from '../../simulation/started.ts'
@@ -141,7 +141,8 @@ describe('What a host answers is data', () => {
       const player = replayer(await prepare())
       const recorded = await player.record()
       for (const caller of recorded.callers) callers.add(caller)
-      const leaks = await leaksOf(player, sampleOf(recorded.reads.flatMap(rowsFor), 1000, 37 * at))
+      const rows = sampleOf(recorded.reads.flatMap(rowsFor), 1000, 37 * at)
+      const leaks = await leaksOf(player, isInShard(at) ? rows : [])
       assert.ok(!leaks.length, `check the form where it is read:\n${leaks.join('\n')}`)
     })
   }
