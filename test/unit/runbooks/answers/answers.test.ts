@@ -26,13 +26,13 @@ const OWN_PATHS = [
   /^unit etcd.service/,
   /^output (describe_process|readlink -f|find_etcd(_data|ctl)|manual_mounts|has_raft_snapshot|sed .*(TEXTFILES|DIRECTORY))/,
   // On the node of a client.
-  /^output (describe_programs|readlink -m|find -H)/,
+  /^output (describe_programs|manifests_with_etcd|readlink -m|find -H)/,
   /^text .*(\/patroni\/config\.yml|\/programs\.json)$/,
 ]
 
-/** Answers that are copied as a whole: to a file of the same host, or to a local file with a fixed name. */
+/** Answers that are copied as a whole: to a file or a ConfigMap of the same host, or to a local file with a fixed name. */
 const COPIED =
-  /^text .*(\/etcdctls|etcd\.yaml|\/etcd\.service|boot_id|\/patroni\/config\.yml|\.vip)$|^output (dd|cat) /
+  /^text .*(\/etcdctls|etcd\.yaml|\/etcd\.service|boot_id|\/patroni\/config\.yml|\.vip)$|^output (dd|cat|kubernetes_api) /
 
 /** Answers with the names of users, roles and keys. These are data of etcd, which can have any text. */
 const DATA_IN_ETCD = /users_and_roles|client\/tls\.crt|(client|patroni)_keys/
