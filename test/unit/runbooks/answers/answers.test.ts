@@ -30,9 +30,9 @@ const OWN_PATHS = [
   /^text .*(\/patroni\/config\.yml|\/programs\.json)$/,
 ]
 
-/** Answers that are copied as a whole: to a file or a ConfigMap of the same host, or to a local file with a fixed name. */
+/** Answers that are copied as a whole: to a file of the same host, or to a local file with a fixed name. */
 const COPIED =
-  /^text .*(\/etcdctls|etcd\.yaml|\/etcd\.service|boot_id|\/patroni\/config\.yml|\.vip)$|^output (dd|cat|kubernetes_api) /
+  /^text .*(\/etcdctls|etcd\.yaml|\/etcd\.service|boot_id|\/patroni\/config\.yml|\.vip)$|^output (dd|cat) /
 
 /** Answers with the names of users, roles and keys. These are data of etcd, which can have any text. */
 const DATA_IN_ETCD = /users_and_roles|client\/tls\.crt|(client|patroni)_keys/
@@ -53,6 +53,8 @@ const isAllowed = ({ host, query }: Read, { kind, text, host: target = host }: L
   if (kind === 'crash' || target !== host) return false
   // A host's record of certificates keeps its unknown lines.
   if (kind === 'upload' && /^text .*serials$/.test(query)) return true
+  // The ConfigMap kubeadm-config goes back to the API that it came from.
+  if (kind === 'upload' && query.startsWith('output kubernetes_api ')) return true
   // The marker of 17-adopt has the paths of its command.
   const isMarker = kind === 'upload' && text.includes('"again":"17-adopt.ts"')
   if (!isMarker && (kind === 'upload' || kind === 'local content')) return COPIED.test(query)
