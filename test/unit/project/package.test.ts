@@ -88,7 +88,7 @@ test('an error names the page in the package, before and during a run', slowTest
 
 test(
   'the record of a run does not take the commit of the team for that of the runbooks',
-  needs('git'),
+  slowTest(needs('git')),
   () => {
     shell('git init && git add hosts.yaml && git -c user.name=a -c user.email=a@b commit -m first')
     const { status, output } = zx('runbooks/all.ts --json')

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { probeTimeout } from '../../../runbooks/etcd/inventory/probe-timeout.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { filesIn, textOf } from './docs/files.ts'
 
 // Each timeout must be long enough for each row of the table in docs/sites.md. All times are in ms.
@@ -44,7 +45,7 @@ test('the check finds the table, and each form of a timeout', () => {
 })
 
 for (const { roundTrip, election } of ROWS)
-  test(`no timeout is too short for a round trip of ${roundTrip} ms`, () => {
+  test(`no timeout is too short for a round trip of ${roundTrip} ms`, slowTest(), () => {
     const isTooShort = (line: string) => {
       const needed = roundTrip * (SHORTER.find(([pattern]) => pattern.test(line))?.[1] ?? ROUND_TRIPS)
       return timeoutsIn(line, probeWith(election)).some(ms => ms > 0 && ms < needed)

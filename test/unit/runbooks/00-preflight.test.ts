@@ -16,6 +16,7 @@ import { adviceText, remarkText } from '../simulation/advice.ts'
 import { assertResumes } from '../simulation/kill.ts'
 import { put } from '../simulation/machine.ts'
 import { type More, simulate } from '../simulation/simulation.ts'
+import { slowTest } from '../simulation/slow.ts'
 
 const hosts = (given: Record<string, Machine>) =>
   simulate(cluster({ hostsFile: false }), { query: answersOf(given) })
@@ -162,7 +163,7 @@ test('an unmanaged haproxy.cfg is refused before any change, unless --adopt is g
   assert.equal((await run({ lb1 }, '--adopt')).error, undefined)
 })
 
-test('names and firewall rules are complete after a kill at any command', async () => {
+test('names and firewall rules are complete after a kill at any command', slowTest(), async () => {
   const guarded = inventory('firewall: nftables')
   guarded.members[0]!.hostname = 'first'
   const prepare = () => {

@@ -8,6 +8,7 @@ import { unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { assertResumes } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { started, withConfig } from '../simulation/started.ts'
 import { restarted, secured } from './promises/fixture.ts'
 
@@ -20,7 +21,7 @@ test('a first run resumes after a kill at any command', async () => {
   await assertResumes(3, prepare, w => w.run(unit))
 })
 
-test('a changed unit of a running member leads to 04-cluster', async () => {
+test('a changed unit of a running member leads to 04-cluster', slowTest(), async () => {
   const w = await started()
   const path = '/etc/systemd/system/etcd.service'
   const [first] = w.machines.values()
@@ -29,7 +30,7 @@ test('a changed unit of a running member leads to 04-cluster', async () => {
   assert.match(adviceText(w.next()), /not applied.*04-cluster/s)
 })
 
-test('a running member gets a new line of the unit without a restart', async () => {
+test('a running member gets a new line of the unit without a restart', slowTest(), async () => {
   const w = await secured()
   const unitOf = () => w.on('etcd1').files.get(unitFile)!.text!
   const current = unitOf()

@@ -7,6 +7,7 @@ import { emptyCluster } from '../etcd/pki/running-cluster.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { killedRuns, moments, rewinding } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { CHAIN, PLAINTEXT, started, withConfig } from '../simulation/started.ts'
 
 const [before, after] = [withConfig(), withConfig('snapshot-count: 5000')]
@@ -83,7 +84,7 @@ test('followers restart first, and the leader transfers leadership before it res
   ])
 })
 
-test('a failed leadership transfer stops the run, unless an election came first', async () => {
+test('a failed leadership transfer stops the run, unless an election came first', slowTest(), async () => {
   let error = 'leader transfer took too long'
   const w = await started(before, { functions: { etcdctl: () => error } })
   await assert.rejects(w.run(cluster, [], after), ({ details }: Problem) => details.output === error)
@@ -125,13 +126,17 @@ test('killed after any command, a rolling restart resumes and never loses quorum
   }
 })
 
-test('a member that crashes during the question starts before another member restarts', async () => {
-  const w = await started()
-  w.onAsked(() => w.crash('etcd3'))
-  await w.run(cluster, [], after)
-  assert.equal(restarts(w.log)[0], 'etcd3: systemctl restart')
-  assert.equal(w.counts.leastUp, 2)
-})
+test(
+  'a member that crashes during the question starts before another member restarts',
+  slowTest(),
+  async () => {
+    const w = await started()
+    w.onAsked(() => w.crash('etcd3'))
+    await w.run(cluster, [], after)
+    assert.equal(restarts(w.log)[0], 'etcd3: systemctl restart')
+    assert.equal(w.counts.leastUp, 2)
+  },
+)
 
 test('no member starts if the operator quits at the marker files', async () => {
   const w = simulate(before)
@@ -140,15 +145,19 @@ test('no member starts if the operator quits at the marker files', async () => {
   assert.doesNotMatch(w.log.join(), /etcd\.yaml/)
 })
 
-test('a member that crashes while another member starts still gets the new settings', async () => {
-  const w = await started()
-  w.crash('etcd2')
-  w.onAsked(() => {
-    if (w.log.length && !w.log.join().includes('systemctl start')) w.crash('etcd3')
-  })
-  await w.run(cluster, ['--confirm'], after)
-  for (const [name, { loaded }] of w.machines) assert.match(loaded ?? '', /snapshot-count: 5000/, name)
-})
+test(
+  'a member that crashes while another member starts still gets the new settings',
+  slowTest(),
+  async () => {
+    const w = await started()
+    w.crash('etcd2')
+    w.onAsked(() => {
+      if (w.log.length && !w.log.join().includes('systemctl start')) w.crash('etcd3')
+    })
+    await w.run(cluster, ['--confirm'], after)
+    for (const [name, { loaded }] of w.machines) assert.match(loaded ?? '', /snapshot-count: 5000/, name)
+  },
+)
 
 test('a dry run shows a change once, even if several runbooks would make it', async () => {
   const w = simulate(before)
@@ -171,20 +180,24 @@ for (const [code, task, message, next, rollsBack] of [
   [124, '', 'etcd2 was not healthy in time', /journalctl/, true],
   [110, '', 'etcd2 was not healthy in time', /journalctl/, true],
 ] as const)
-  test(`a timeout is not a refused value, and the next run resumes: ${message} (${code})`, async () => {
-    const exits: number[] = []
-    const w = await started(before, {
-      functions: { wait_joined: () => exits.pop() },
-      output: (_, script) => (script.startsWith('startup_task') ? task : undefined),
-    })
-    exits.push(code)
-    const problem = await w.run(cluster, [], after).catch(error => error)
-    assert.equal(problem.message, message)
-    assert.match(adviceText(problem.details.next), next)
-    assert.equal(w.log.splice(0).join().includes('roll_back'), rollsBack)
-    await w.run(cluster, [], after)
-    assert.equal(w.log.join().includes('etcd2: keep_old'), rollsBack)
-  })
+  test(
+    `a timeout is not a refused value, and the next run resumes: ${message} (${code})`,
+    slowTest(),
+    async () => {
+      const exits: number[] = []
+      const w = await started(before, {
+        functions: { wait_joined: () => exits.pop() },
+        output: (_, script) => (script.startsWith('startup_task') ? task : undefined),
+      })
+      exits.push(code)
+      const problem = await w.run(cluster, [], after).catch(error => error)
+      assert.equal(problem.message, message)
+      assert.match(adviceText(problem.details.next), next)
+      assert.equal(w.log.splice(0).join().includes('roll_back'), rollsBack)
+      await w.run(cluster, [], after)
+      assert.equal(w.log.join().includes('etcd2: keep_old'), rollsBack)
+    },
+  )
 
 test('a new dataTimeoutSeconds changes no member', async () => {
   const w = await started(before)

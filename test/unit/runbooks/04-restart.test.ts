@@ -4,25 +4,30 @@ import { emitter } from '../../../lib/output/events.ts'
 import { terminal } from '../../../lib/output/terminal.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
 import { backupScript, configFile } from '../../../runbooks/etcd/inventory/paths.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { CHAIN, started, withConfig } from '../simulation/started.ts'
 import { edited, emptyHosts, restarted } from './promises/fixture.ts'
 
 const demo = withConfig()
 
-test('--restart asks, restarts each member once with the leader last, and changes no file', async () => {
-  const w = await started()
-  const files = () =>
-    JSON.stringify(
-      [...w.machines.values()].map(m => [...m.files].filter(([path]) => path.startsWith('/etc'))),
-    )
-  const before = files()
-  assert.ok(await w.run(cluster, ['--restart', '--dry-run']))
-  assert.deepEqual(restarted(w), [])
-  await w.run(cluster, ['--restart'])
-  assert.deepEqual([restarted(w), w.counts.leastUp, files()], [['etcd2', 'etcd3', 'etcd1'], 2, before])
-  assert.match(w.asked.join(), /Restart etcd2, etcd3, etcd1/)
-  assert.equal(await w.run(cluster), 0)
-})
+test(
+  '--restart asks, restarts each member once with the leader last, and changes no file',
+  slowTest(),
+  async () => {
+    const w = await started()
+    const files = () =>
+      JSON.stringify(
+        [...w.machines.values()].map(m => [...m.files].filter(([path]) => path.startsWith('/etc'))),
+      )
+    const before = files()
+    assert.ok(await w.run(cluster, ['--restart', '--dry-run']))
+    assert.deepEqual(restarted(w), [])
+    await w.run(cluster, ['--restart'])
+    assert.deepEqual([restarted(w), w.counts.leastUp, files()], [['etcd2', 'etcd3', 'etcd1'], 2, before])
+    assert.match(w.asked.join(), /Restart etcd2, etcd3, etcd1/)
+    assert.equal(await w.run(cluster), 0)
+  },
+)
 
 test('--restart keeps quorum, and does not restart a member that it has started', async () => {
   const w = await started()
@@ -46,26 +51,30 @@ test('--restart starts no new cluster', async () => {
   await assert.rejects(w.run(cluster, ['--restart']), { exit: 5, message: /--restart does not start a new/ })
 })
 
-test('the changed lines are above the question, once for equal members, and without secrets', async () => {
-  const w = await started()
-  const path = '/etc/etcd/etcd.yaml'
-  // This line is next to the name, which differs on each member.
-  for (const { name, machine } of demo.members) {
-    const { text } = w.machines.get(machine)!.files.get(path)!
-    w.write(name, path, text!.replace(/^name:/m, 'discovery-password: hunter2\n$&'))
-  }
-  let screen = ''
-  w.events.length = 0
-  w.onAsked(() => {
-    const emit = emitter([terminal({ stream: { write: text => (screen += text) } })])
-    w.events.forEach(emit)
-    emit({ event: 'question', question: w.asked.at(-1)! })
-  })
-  await w.run(cluster, [], edited(demo))
-  assert.equal(screen.match(/\+snapshot-count: 5000/g)?.length, 1, screen)
-  assert.match(screen, /-discovery-password: <hidden.*etcd3, etcd1 {2}the same change/s)
-  assert.doesNotMatch(screen, /hunter2/)
-})
+test(
+  'the changed lines are above the question, once for equal members, and without secrets',
+  slowTest(),
+  async () => {
+    const w = await started()
+    const path = '/etc/etcd/etcd.yaml'
+    // This line is next to the name, which differs on each member.
+    for (const { name, machine } of demo.members) {
+      const { text } = w.machines.get(machine)!.files.get(path)!
+      w.write(name, path, text!.replace(/^name:/m, 'discovery-password: hunter2\n$&'))
+    }
+    let screen = ''
+    w.events.length = 0
+    w.onAsked(() => {
+      const emit = emitter([terminal({ stream: { write: text => (screen += text) } })])
+      w.events.forEach(emit)
+      emit({ event: 'question', question: w.asked.at(-1)! })
+    })
+    await w.run(cluster, [], edited(demo))
+    assert.equal(screen.match(/\+snapshot-count: 5000/g)?.length, 1, screen)
+    assert.match(screen, /-discovery-password: <hidden.*etcd3, etcd1 {2}the same change/s)
+    assert.doesNotMatch(screen, /hunter2/)
+  },
+)
 
 test('without a terminal, the changed lines are shown with the advice to use --yes', async () => {
   const w = await started()

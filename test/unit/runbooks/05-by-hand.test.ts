@@ -4,11 +4,12 @@ import { test } from 'node:test'
 import { openssl } from '../etcd/pki/openssl.ts'
 import { textOf } from '../project/docs/files.ts'
 import { needs } from '../simulation/needs.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 
 test(
   'the openssl commands in the header of 05-pki create the certificates of its table',
-  needs('openssl'),
+  slowTest(needs('openssl')),
   () => {
     const [, commands] = /^\/\/ By hand.*\n((?:\/\/ {3}.*\n)+)/m.exec(textOf('runbooks/05-pki.ts'))!
     const cwd = temporaryFolder()

@@ -43,7 +43,7 @@ describe("a company's intermediate CA", needs('openssl'), () => {
     return w
   }
 
-  test('a new cluster trusts the root only with authentication', async () => {
+  test('a new cluster trusts the root only with authentication', slowTest(), async () => {
     const w = emptyHosts()
     useCompanyCa(w)
     await assert.rejects(w.run(all, ['--yes'], { ...w.demo, authentication: false }), WOULD_OPEN)
@@ -61,19 +61,23 @@ describe("a company's intermediate CA", needs('openssl'), () => {
     assert.deepEqual([await isReported(w), await w.run(all)], [false, 0])
   })
 
-  test('a cluster that already trusts the root is still renewed and repaired, also without its record', async () => {
-    const w = await open()
-    rmSync(`${w.demo.pki.directory}/serials`)
-    w.on('etcd2').files.delete(pair('server').certificate)
-    assert.ok(await w.run(pki))
-    await w.run(rotate)
+  test(
+    'a cluster that already trusts the root is still renewed and repaired, also without its record',
+    slowTest(),
+    async () => {
+      const w = await open()
+      rmSync(`${w.demo.pki.directory}/serials`)
+      w.on('etcd2').files.delete(pair('server').certificate)
+      assert.ok(await w.run(pki))
+      await w.run(rotate)
 
-    stopAll(w)
-    rmSync(`${w.demo.pki.directory}/serials`)
-    for (const { files } of w.machines.values()) files.delete(clientCaFile)
-    await assert.rejects(w.run(all), IS_OPEN)
-    assert.ok([...w.machines.values()].every(({ runs }) => runs))
-  })
+      stopAll(w)
+      rmSync(`${w.demo.pki.directory}/serials`)
+      for (const { files } of w.machines.values()) files.delete(clientCaFile)
+      await assert.rejects(w.run(all), IS_OPEN)
+      assert.ok([...w.machines.values()].every(({ runs }) => runs))
+    },
+  )
 
   test('a running cluster gets the root only after authentication is on', slowTest(), async () => {
     const w = emptyHosts([], simulatedUsers(() => '').hooks)

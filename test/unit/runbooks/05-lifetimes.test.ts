@@ -18,6 +18,7 @@ import { TEAMS } from '../etcd/clients/site.ts'
 import { cluster, DAY } from '../etcd/pki/fixtures.ts'
 import { emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
 import { remarkText } from '../simulation/advice.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 import { findingsOf } from './guards/fixture.ts'
 import { secured } from './promises/fixture.ts'
@@ -86,7 +87,7 @@ test('a new CA that a copied CA has cross-signed still gives a year', async () =
   assert.deepEqual(yearsLeft(site), [1])
 })
 
-test('after a new CA, certificates last as long as that CA', async t => {
+test('after a new CA, certificates last as long as that CA', slowTest(), async t => {
   const site = await runningCluster()
   await addClients(site)
   later(t, 3400)
@@ -94,24 +95,28 @@ test('after a new CA, certificates last as long as that CA', async t => {
   assert.deepEqual([yearsLeft(site), await site.w.run(pki)], [[10], 0])
 })
 
-test('without pki.leafDays, one run replaces short certificates, and revokes nothing', async t => {
-  const site = await runningCluster()
-  later(t, 1)
-  oneYear(site)
-  await site.w.run(rotate)
-  await addClients(site)
-  const { w, demo } = site
-  assert.deepEqual(yearsLeft(site), [1])
-  demo.pki.leafDays = undefined
-  rmSync(leafDaysFile(demo), { force: true }) // 0.10.0 has no such record
-  w.log.length = 0
-  w.closeTerminal()
-  await w.run(pki)
-  assert.doesNotMatch(w.log.join(), /revoked\.crl|systemctl restart/)
-  assert.deepEqual([yearsLeft(site), await w.run(pki)], [[10], 0])
-})
+test(
+  'without pki.leafDays, one run replaces short certificates, and revokes nothing',
+  slowTest(),
+  async t => {
+    const site = await runningCluster()
+    later(t, 1)
+    oneYear(site)
+    await site.w.run(rotate)
+    await addClients(site)
+    const { w, demo } = site
+    assert.deepEqual(yearsLeft(site), [1])
+    demo.pki.leafDays = undefined
+    rmSync(leafDaysFile(demo), { force: true }) // 0.10.0 has no such record
+    w.log.length = 0
+    w.closeTerminal()
+    await w.run(pki)
+    assert.doesNotMatch(w.log.join(), /revoked\.crl|systemctl restart/)
+    assert.deepEqual([yearsLeft(site), await w.run(pki)], [[10], 0])
+  },
+)
 
-test("only the cluster's name ends pki.leafDays, and the renewal goes on without it", async t => {
+test("only the cluster's name ends pki.leafDays, and the renewal goes on without it", slowTest(), async t => {
   const site = await runningCluster()
   const { w, demo } = site
   oneYear(site)
@@ -160,7 +165,7 @@ for (const [caDays, ahead] of [
   [3650, 365],
   [200, 100],
 ] as const)
-  test(`status and the alerts report a CA of ${caDays} days ${ahead} days ahead`, async t => {
+  test(`status and the alerts report a CA of ${caDays} days ${ahead} days ahead`, slowTest(), async t => {
     const w = await secured([`pki: { caDays: ${caDays} }`])
     await w.run(run => monitoring.script({ ...run, include: async () => {} }))
     const alerts = readFileSync(`${w.demo.inventory.directory}/monitoring/demo/alerts.yml`, 'utf8')

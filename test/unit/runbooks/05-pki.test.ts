@@ -63,15 +63,19 @@ test('no CA is created while a member is unreachable, but an existing CA works w
   assert.ok(await w.run(pki, ['--limit', 'etcd1']))
 })
 
-test('a member with a damaged key gets a new key before it restarts to load its CAs', async () => {
-  const { w, demo } = await runningCluster()
-  const { files } = w.machines.get(demo.members[1]!.machine)!
-  files.get(startedLink)!.modified = 0
-  files.get(clientCaFile)!.modified = 1
-  w.write('etcd2', pair('server').key, 'damaged')
-  await w.run(pki)
-  assert.equal(filesOn('etcd2', changesIn(w.log)), 'server member-serials etcd.service')
-})
+test(
+  'a member with a damaged key gets a new key before it restarts to load its CAs',
+  slowTest(),
+  async () => {
+    const { w, demo } = await runningCluster()
+    const { files } = w.machines.get(demo.members[1]!.machine)!
+    files.get(startedLink)!.modified = 0
+    files.get(clientCaFile)!.modified = 1
+    w.write('etcd2', pair('server').key, 'damaged')
+    await w.run(pki)
+    assert.equal(filesOn('etcd2', changesIn(w.log)), 'server member-serials etcd.service')
+  },
+)
 
 /** A running cluster, and inventories with the old and a new client CA, or with only the new CA. */
 const withAnotherCa = async () => {
@@ -158,20 +162,24 @@ test('a killed first run resumes, and installs the same files', async () => {
   }
 })
 
-test('one run of all.ts removes the old address from the certificates of a moved member', async () => {
-  const { w, demo } = emptyCluster()
-  const from01To05 = () =>
-    w.run(run =>
-      all.script({
-        ...run,
-        include: async part => (/0[1-5]/.test(part.number) ? run.include(part) : undefined),
-      }),
-    )
-  await from01To05()
-  Object.assign(demo.members[2]!, { address: '10.0.0.33', peerAddress: '10.0.0.33' })
-  await from01To05()
-  assert.equal(await w.run(pki), 0)
-})
+test(
+  'one run of all.ts removes the old address from the certificates of a moved member',
+  slowTest(),
+  async () => {
+    const { w, demo } = emptyCluster()
+    const from01To05 = () =>
+      w.run(run =>
+        all.script({
+          ...run,
+          include: async part => (/0[1-5]/.test(part.number) ? run.include(part) : undefined),
+        }),
+      )
+    await from01To05()
+    Object.assign(demo.members[2]!, { address: '10.0.0.33', peerAddress: '10.0.0.33' })
+    await from01To05()
+    assert.equal(await w.run(pki), 0)
+  },
+)
 
 test('the admin group can be the group of the new etcd user', async () => {
   const { w, demo } = emptyCluster()

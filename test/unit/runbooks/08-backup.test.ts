@@ -13,6 +13,7 @@ import { cluster } from '../simulation/cluster-spec.ts'
 import { FILE } from '../simulation/fake-hosts.ts'
 import { killedRuns, moments } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
+import { slowTest } from '../simulation/slow.ts'
 
 const demo = cluster()
 const SCHEDULED = 'etcd2: systemctl start etcd-backup.service'
@@ -39,7 +40,7 @@ const running = (backups: Record<string, Manifest[]> = {}) => {
   return { ...w, saves: () => w.log.filter(line => /start etcd-backup.service|\.manual/.test(line)) }
 }
 
-test('08 takes one first backup on a follower, also after a kill at any command', async () => {
+test('08 takes one first backup on a follower, also after a kill at any command', slowTest(), async () => {
   const reference = running()
   await reference.run(backup)
   assert.equal(await reference.run(backup), 0)

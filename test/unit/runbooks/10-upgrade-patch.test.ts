@@ -39,18 +39,22 @@ test('a patch release is installed one member at a time, also after a kill', slo
   }
 })
 
-test('a patch release has one canary, which is rolled back even after it has crashed', async () => {
-  const w = await running(OLD)
-  await w.run(upgrade, ['--canary'], w.wanting(NEW))
-  assert.equal(await w.run(upgrade, ['--canary'], w.wanting(NEW)), 0)
-  assert.deepEqual(w.versions(), [OLD, NEW, OLD])
-  assert.match(JSON.stringify(w.events), /3.6.17 does not run on etcd3, etcd1 yet/)
-  w.crash('etcd2')
-  assert.match(await refusal(w, upgrade, ['--canary'], w.wanting(NEW)), /^etcd2 does not serve/)
-  await w.run(upgrade, ['--back'])
-  await w.run(cluster)
-  assert.deepEqual(w.versions(), [OLD, OLD, OLD])
-})
+test(
+  'a patch release has one canary, which is rolled back even after it has crashed',
+  slowTest(),
+  async () => {
+    const w = await running(OLD)
+    await w.run(upgrade, ['--canary'], w.wanting(NEW))
+    assert.equal(await w.run(upgrade, ['--canary'], w.wanting(NEW)), 0)
+    assert.deepEqual(w.versions(), [OLD, NEW, OLD])
+    assert.match(JSON.stringify(w.events), /3.6.17 does not run on etcd3, etcd1 yet/)
+    w.crash('etcd2')
+    assert.match(await refusal(w, upgrade, ['--canary'], w.wanting(NEW)), /^etcd2 does not serve/)
+    await w.run(upgrade, ['--back'])
+    await w.run(cluster)
+    assert.deepEqual(w.versions(), [OLD, OLD, OLD])
+  },
+)
 
 test('an old inventory undoes a patch release only with --back', async () => {
   const w = await running(NEW)
@@ -74,7 +78,7 @@ test('an older patch release starts stopped members, because the newer one may b
   assert.deepEqual(w.versions(), [OLD, OLD, OLD])
 })
 
-test('a member that is down and has the old version fails the run, also a dry run', async () => {
+test('a member that is down and has the old version fails the run, also a dry run', slowTest(), async () => {
   const w = await running(OLD)
   await w.run(upgrade, ['--canary'], w.wanting(NEW))
   for (const name of ['etcd1', 'etcd3']) w.on(name).version = NEW

@@ -132,13 +132,17 @@ test('a canary that is down is rolled back too', async () => {
   )
 })
 
-test('the advice for v2 keys in the new raft snapshot also removes snapshot-count: 1', async () => {
-  const w = await started(cluster(), undefined, '/old')
-  const { message, details } = await w.run(runbook, [], NEXT).catch(error => error)
-  assert.match(`${message} ${adviceText(details.next)}`, /v2 store.*snapshot-count: 1.*04-cluster.ts$/s)
-  await w.run(startCluster)
-  assert.doesNotMatch(w.state(), /snapshot-count/)
-})
+test(
+  'the advice for v2 keys in the new raft snapshot also removes snapshot-count: 1',
+  slowTest(),
+  async () => {
+    const w = await started(cluster(), undefined, '/old')
+    const { message, details } = await w.run(runbook, [], NEXT).catch(error => error)
+    assert.match(`${message} ${adviceText(details.next)}`, /v2 store.*snapshot-count: 1.*04-cluster.ts$/s)
+    await w.run(startCluster)
+    assert.doesNotMatch(w.state(), /snapshot-count/)
+  },
+)
 
 test('an upgrade that ends early, or is rolled back, names the snapshot-count that it leaves', async () => {
   const w = await started()

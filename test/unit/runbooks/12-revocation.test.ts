@@ -46,37 +46,47 @@ const aMinuteLater = (t: TestContext) => {
   return () => t.mock.timers.tick(60_000)
 }
 
-test('the replaced certificates of members and load balancers are revoked, after a question', async t => {
-  const w = await freshCluster()
-  const [old, copy] = [installed(w), temporaryFolder()]
-  cpSync(w.demo.pki.directory, copy, { recursive: true })
-  aMinuteLater(t)
-  await w.run(rotate, ['--dry-run'])
-  assert.ok(old.every(serial => JSON.stringify(w.events).includes(`+revoked serial number ${serial}`)))
+test(
+  'the replaced certificates of members and load balancers are revoked, after a question',
+  slowTest(),
+  async t => {
+    const w = await freshCluster()
+    const [old, copy] = [installed(w), temporaryFolder()]
+    cpSync(w.demo.pki.directory, copy, { recursive: true })
+    aMinuteLater(t)
+    await w.run(rotate, ['--dry-run'])
+    assert.ok(old.every(serial => JSON.stringify(w.events).includes(`+revoked serial number ${serial}`)))
 
-  w.asked.length = 0
-  await w.run(rotate)
-  assert.match(w.asked.join(), /^All clients reconnect .* of etcd1, etcd2, etcd3 and lb1 is locked out/)
-  assert.deepEqual([old.length, crls(w)], [10, onAllMembers(old)])
-  assert.match(w.log.join(), /reload-or-restart haproxy.*revoked\.crl.*close_connections/)
-  assert.doesNotMatch((await findingsOf(w)).join('\n'), /^fail (former|removed|open)/m)
-  assert.equal(await w.run(all), 0)
+    w.asked.length = 0
+    await w.run(rotate)
+    assert.match(w.asked.join(), /^All clients reconnect .* of etcd1, etcd2, etcd3 and lb1 is locked out/)
+    assert.deepEqual([old.length, crls(w)], [10, onAllMembers(old)])
+    assert.match(w.log.join(), /reload-or-restart haproxy.*revoked\.crl.*close_connections/)
+    assert.doesNotMatch((await findingsOf(w)).join('\n'), /^fail (former|removed|open)/m)
+    assert.equal(await w.run(all), 0)
 
-  // The copy of a colleague or of the nightly job is not old.
-  await w.run(pki, [], { ...w.demo, pki: { ...w.demo.pki, directory: copy } })
-})
+    // The copy of a colleague or of the nightly job is not old.
+    await w.run(pki, [], { ...w.demo, pki: { ...w.demo.pki, directory: copy } })
+  },
+)
 
-test('without an answer, the certificates are replaced, and the next run revokes both generations', async t => {
-  const w = await freshCluster()
-  const tick = aMinuteLater(t)
-  const first = installed(w)
-  await assert.rejects(w.run(run => rotate.script({ ...run, agree: () => Promise.reject(new Error('no')) })))
-  const second = installed(w)
-  assert.deepEqual([crls(w), second.filter(one => first.includes(one))], [onAllMembers([]), []])
-  tick()
-  await w.run(rotate)
-  assert.deepEqual(crls(w), onAllMembers([...first, ...second]))
-})
+test(
+  'without an answer, the certificates are replaced, and the next run revokes both generations',
+  slowTest(),
+  async t => {
+    const w = await freshCluster()
+    const tick = aMinuteLater(t)
+    const first = installed(w)
+    await assert.rejects(
+      w.run(run => rotate.script({ ...run, agree: () => Promise.reject(new Error('no')) })),
+    )
+    const second = installed(w)
+    assert.deepEqual([crls(w), second.filter(one => first.includes(one))], [onAllMembers([]), []])
+    tick()
+    await w.run(rotate)
+    assert.deepEqual(crls(w), onAllMembers([...first, ...second]))
+  },
+)
 
 test(
   'a killed run revokes no installed certificate, and the next run revokes the rest',
@@ -128,16 +138,20 @@ test('a host cannot have the certificate of a client or of a member revoked', as
   assert.deepEqual(crls(w), onAllMembers([]))
 })
 
-test('while the old client CA stays trusted, the old certificates of hosts are revoked, but not those of clients', async () => {
-  const { w, demo } = await runningCluster()
-  demo.access = TEAMS
-  await w.run(run => ensureClientFolders(run, clientFolders(run.cluster)))
-  const old = installed(w)
-  await w.run(rotate, ['--ca'])
-  assert.deepEqual(crls(w), onAllMembers(old))
-})
+test(
+  'while the old client CA stays trusted, the old certificates of hosts are revoked, but not those of clients',
+  slowTest(),
+  async () => {
+    const { w, demo } = await runningCluster()
+    demo.access = TEAMS
+    await w.run(run => ensureClientFolders(run, clientFolders(run.cluster)))
+    const old = installed(w)
+    await w.run(rotate, ['--ca'])
+    assert.deepEqual(crls(w), onAllMembers(old))
+  },
+)
 
-test('certificates that end with their CA are not revoked', async () => {
+test('certificates that end with their CA are not revoked', slowTest(), async () => {
   const { w } = await runningCluster()
   await w.run(rotate, ['--ca'])
   assert.deepEqual(crls(w), onAllMembers([]))

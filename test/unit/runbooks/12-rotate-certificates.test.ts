@@ -78,7 +78,7 @@ test('a killed rotation resumes with the same new CA', slowTest(), async () => {
   }
 })
 
-test('a rotation that is killed at its last command does not start again', async () => {
+test('a rotation that is killed at its last command does not start again', slowTest(), async () => {
   const { w, demo } = await runningCluster()
   const run = () => w.run(rotate, ['--ca', 'peer'])
   const before = w.counts.commands
@@ -120,17 +120,21 @@ test('the old client CA stays until the operator confirms that the clients were 
   assert.equal(await w.run(rotate, ['--finish']), 0)
 })
 
-test('a client that trusts only the old CA accepts server certificates issued after --finish', async () => {
-  const { w } = await runningCluster()
-  const [old] = onEtcd1(w, clientCaFile)
-  await w.run(rotate, ['--ca', '--finish', '--clients-updated'])
-  w.write('etcd1', pair('server').certificate, '')
-  await w.run(pki)
-  const [leaf, cross] = onEtcd1(w, pair('server').certificate)
-  assert.ok(cross?.checkIssued(old!) && cross.verify(old!.publicKey) && leaf?.verify(cross.publicKey))
-})
+test(
+  'a client that trusts only the old CA accepts server certificates issued after --finish',
+  slowTest(),
+  async () => {
+    const { w } = await runningCluster()
+    const [old] = onEtcd1(w, clientCaFile)
+    await w.run(rotate, ['--ca', '--finish', '--clients-updated'])
+    w.write('etcd1', pair('server').certificate, '')
+    await w.run(pki)
+    const [leaf, cross] = onEtcd1(w, pair('server').certificate)
+    assert.ok(cross?.checkIssued(old!) && cross.verify(old!.publicKey) && leaf?.verify(cross.publicKey))
+  },
+)
 
-test('after the CAs have expired, a majority restarts at the same time', async t => {
+test('after the CAs have expired, a majority restarts at the same time', slowTest(), async t => {
   const { w, demo } = await runningCluster()
   for (const { files } of w.machines.values()) files.get(startedLink)!.modified = -1
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + (demo.pki.caDays + 1) * DAY })
@@ -167,7 +171,7 @@ test('--ca refuses an external CA and an unknown name', async () => {
   await assert.rejects(w.run(rotate, ['--ca', 'server']), { exit: 2, message: /client.*peer/ })
 })
 
-test('with one expired CA, --ca resumes after Ctrl-C between the two CAs', async t => {
+test('with one expired CA, --ca resumes after Ctrl-C between the two CAs', slowTest(), async t => {
   const { w, demo } = await runningCluster()
   const { caDays } = demo.pki
   demo.pki.caDays *= 2
@@ -182,7 +186,7 @@ test('with one expired CA, --ca resumes after Ctrl-C between the two CAs', async
 
 const keepsCertificates = withoutEffect(rotate, 'Install the server, peer and admin certificates')
 
-test('a new CA does not sign while a member may not have loaded it', async () => {
+test('a new CA does not sign while a member may not have loaded it', slowTest(), async () => {
   const { w } = await runningCluster()
   // etcd2 has the new CA in its file, but cannot restart until it gets a new key.
   w.onRequest((_, { text }) => text.includes('forget_old') && w.killAfter(0))

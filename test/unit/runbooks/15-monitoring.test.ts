@@ -296,13 +296,17 @@ test(
   },
 )
 
-test('the check for drift fails while the targets lack a member, and all.ts writes them', async () => {
-  const w = await secured(['firewall: { tool: nftables }', 'monitoring: { from: [10.0.0.5] }'])
-  await w.run(run => monitoring.script({ ...run, include: async () => {} }))
-  const { directory } = w.demo.inventory
-  const targets = read(directory, 'targets.json')
-  writeFileSync(join(directory, 'monitoring/demo/targets.json'), '[]')
-  assert.equal(await w.run(all, ['--dry-run']), 1)
-  await w.run(all)
-  assert.deepEqual([read(directory, 'targets.json'), await w.run(all, ['--dry-run'])], [targets, 0])
-})
+test(
+  'the check for drift fails while the targets lack a member, and all.ts writes them',
+  slowTest(),
+  async () => {
+    const w = await secured(['firewall: { tool: nftables }', 'monitoring: { from: [10.0.0.5] }'])
+    await w.run(run => monitoring.script({ ...run, include: async () => {} }))
+    const { directory } = w.demo.inventory
+    const targets = read(directory, 'targets.json')
+    writeFileSync(join(directory, 'monitoring/demo/targets.json'), '[]')
+    assert.equal(await w.run(all, ['--dry-run']), 1)
+    await w.run(all)
+    assert.deepEqual([read(directory, 'targets.json'), await w.run(all, ['--dry-run'])], [targets, 0])
+  },
+)

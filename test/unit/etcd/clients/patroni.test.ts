@@ -7,6 +7,7 @@ import { demotionRisk } from '../../../../runbooks/etcd/clients/programs/patroni
 import { missingAuth } from '../../../../runbooks/etcd/clients/users.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { CLIENTS } from './programs.ts'
 import { site } from './site.ts'
 
@@ -57,7 +58,7 @@ const GET = `
   while [ "\${1#/}" = "$1" ]; do shift; done
   awk -v from="$1" -v to="\${2-$1~}" '$0 >= from && $0 < to' "$TEXT"`
 
-test('the search finds current keys under any prefix, and lists no others', async t => {
+test('the search finds current keys under any prefix, and lists no others', slowTest(), async t => {
   // The length of a key can look like a slash, and can need two bytes.
   const prefixes = ['/postgresql-common/15-main/', '/a/b/c/d/', `/${'s'.repeat(35)}/`, `/${'l'.repeat(150)}/`]
   const patroni = prefixes.flatMap(prefix => [`${prefix}initialize`, `${prefix}config`])

@@ -9,9 +9,9 @@ import { load } from '../../../../runbooks/etcd/inventory/load.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { localSsh } from '../../lib/ssh/local-ssh.ts'
 import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
-const { skip } = needs('root')
 
 const INVENTORY = `clusters:
   away: { members: { etcd1: 10.0.9.1 } }
@@ -37,20 +37,22 @@ const run = async (t: TestContext, name: string, ...words: string[]) => {
   return { exit, events, rows: all?.clusters.map(row => [row.cluster, row.exit, row.health]) }
 }
 
-test('an unreachable cluster and a cluster with missing files do not stop the other clusters', {
-  skip,
-}, async t => {
-  const { exit, events, rows } = await run(t, '05-pki', '--dry-run', '--cluster', 'all')
-  assert.deepEqual(rows, [
-    ['away', 3, 'down'],
-    ['wrong', 2, undefined],
-    ['new', 10, 'down'],
-  ])
-  assert.equal(exit, 3)
-  assert.deepEqual([events.at(-1).event, events.at(-1).exit, events.at(-1).cluster], ['end', 3, undefined])
-})
+test(
+  'an unreachable cluster and a cluster with missing files do not stop the other clusters',
+  slowTest(needs('root')),
+  async t => {
+    const { exit, events, rows } = await run(t, '05-pki', '--dry-run', '--cluster', 'all')
+    assert.deepEqual(rows, [
+      ['away', 3, 'down'],
+      ['wrong', 2, undefined],
+      ['new', 10, 'down'],
+    ])
+    assert.equal(exit, 3)
+    assert.deepEqual([events.at(-1).event, events.at(-1).exit, events.at(-1).cluster], ['end', 3, undefined])
+  },
+)
 
-test('a command line that is wrong for one cluster touches none', { skip }, async t => {
+test('a command line that is wrong for one cluster touches none', slowTest(needs('root')), async t => {
   const { exit, events } = await run(t, 'all', '--dry-run', '--cluster', 'all', '--confirm-cluster', 'new')
   assert.equal(exit, 2)
   assert.match(events[0].message, /^--confirm-cluster new does not match the selected cluster/)
@@ -60,16 +62,22 @@ test('a command line that is wrong for one cluster touches none', { skip }, asyn
   )
 })
 
-test('the advice for an unreachable host uses only options that the runbook has', {
-  skip,
-}, async t => {
-  const { exit, events } = await run(t, '13-client-access', '--cluster', 'away')
-  assert.equal(exit, 3)
-  assert.doesNotMatch(JSON.stringify(events), /--without/)
-})
+test(
+  'the advice for an unreachable host uses only options that the runbook has',
+  slowTest(needs('root')),
+  async t => {
+    const { exit, events } = await run(t, '13-client-access', '--cluster', 'away')
+    assert.equal(exit, 3)
+    assert.doesNotMatch(JSON.stringify(events), /--without/)
+  },
+)
 
-test('status shows all clusters by default, and its advice names the cluster', { skip }, async t => {
-  const { events, rows } = await run(t, 'status')
-  assert.equal(rows?.length, 3)
-  assert.match(JSON.stringify(events), /zx runbooks\/\S+ --hosts \S+ --cluster new/)
-})
+test(
+  'status shows all clusters by default, and its advice names the cluster',
+  slowTest(needs('root')),
+  async t => {
+    const { events, rows } = await run(t, 'status')
+    assert.equal(rows?.length, 3)
+    assert.match(JSON.stringify(events), /zx runbooks\/\S+ --hosts \S+ --cluster new/)
+  },
+)

@@ -45,7 +45,7 @@ for (const [how, cwd, started, env, expected] of cases)
 
 const zx = (...words: string[]) => spawnSync(`${own}/zx`, words, { cwd: outside, encoding: 'utf8' })
 
-test('bin/zx finds its runbooks from any directory', () => {
+test('bin/zx finds its runbooks from any directory', slowTest(), () => {
   const { stdout } = zx(STATUS, '--help')
   assert.ok(stdout.startsWith(`Usage: ${own}/zx ${STATUS} `), stdout)
   assert.ok(stdout.endsWith(` ${root}docs/runbooks/status.md\n`), stdout)

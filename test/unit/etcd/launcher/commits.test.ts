@@ -8,6 +8,7 @@ import { report } from '../../../../lib/output/report.ts'
 import { commitOf } from '../../../../runbooks/etcd/launcher/commits.ts'
 import { recorded } from '../../lib/output/recorded.ts'
 import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const INVENTORY = 'clusters: { demo: { members: { etcd1: 10.0.0.11 } } }\n'
@@ -73,7 +74,7 @@ test('a report says if a commit does not have what ran', () => {
 
 test(
   'the report of a run names the version of the runbooks and the commit of the inventory',
-  needs('git'),
+  slowTest(needs('git')),
   () => {
     const { folder, id } = repository()
     writeFileSync(join(folder, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o700 })

@@ -49,7 +49,7 @@ test('a script that does not exist is exit 2 with the one that was meant, and th
   }
 })
 
-test('a part of a name finds its runbook, and an unrelated word finds none', () => {
+test('a part of a name finds its runbook, and an unrelated word finds none', slowTest(), () => {
   for (const [word, meant] of Object.entries({
     certificats: '12-rotate-certificates',
     4: '04-cluster',

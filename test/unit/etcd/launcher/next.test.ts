@@ -6,10 +6,11 @@ import pki from '../../../../runbooks/05-pki.ts'
 import tls from '../../../../runbooks/06-tls.ts'
 import backup from '../../../../runbooks/08-backup.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { CHAIN } from '../../simulation/started.ts'
 import { emptyCluster } from '../pki/running-cluster.ts'
 
-test('a setup runbook leads to the next one only until the cluster is set up', async () => {
+test('a setup runbook leads to the next one only until the cluster is set up', slowTest(), async () => {
   const { w, demo } = emptyCluster()
   const nextAfter = async (runbook: Parameters<typeof w.run>[0]) => {
     await w.run(runbook)

@@ -24,7 +24,7 @@ const npmRun = (words: string) =>
   spawnSync('npm', ['run', 'apply', ...words.split(' ')], { cwd, encoding: 'utf8' })
 
 for (const option of sampleOf(['--dry-run', '-n', '--check', '--limit=etcd1', '--restart'], 3))
-  test(`a runbook does not start if npm has taken ${option}`, () => {
+  test(`a runbook does not start if npm has taken ${option}`, slowTest(), () => {
     const { status, stderr } = npmRun(option)
     const [name] = option.split('=')
     // Since version 12, npm itself refuses an option that it does not know.

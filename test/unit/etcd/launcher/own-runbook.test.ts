@@ -7,6 +7,7 @@ import { ROOT } from '../../../lab/paths.ts'
 import { localSsh } from '../../lib/ssh/local-ssh.ts'
 import { sampleOf } from '../../simulation/kill.ts'
 import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 /** Runs a runbook whose line 3 is `body`, with this machine as its host. */
@@ -39,7 +40,7 @@ const run = (t: TestContext, body: string, words = '--dry-run') => {
   }
 }
 
-test('a dry run only lists each form of $ in the work of a step', needs('root'), t => {
+test('a dry run only lists each form of $ in the work of a step', slowTest(needs('root')), t => {
   const copy = `${temporaryFolder()}/zx`
   cpSync(`${ROOT}node_modules/zx`, copy, { recursive: true })
   const body = `const other = globalThis.require('${copy}'); await $\`touch a\`
@@ -50,7 +51,7 @@ test('a dry run only lists each form of $ in the work of a step', needs('root'),
   assert.equal(run(t, body, '--yes').touched, 'abcde')
 })
 
-test('a dry run lists a local command without its arguments and variables', needs('root'), t => {
+test('a dry run lists a local command without its arguments and variables', slowTest(needs('root')), t => {
   const body = `const token = ['hunter', 2].join('')
     await change('Call', [host], () => Promise.all([$\`curl -u deploy:\${token}\`, $\`T=\${\`a \${token}\`} env\`]))`
   for (const words of sampleOf(['--dry-run --verbose', '--dry-run --json'], 2)) {
@@ -60,13 +61,13 @@ test('a dry run lists a local command without its arguments and variables', need
   }
 })
 
-test('host.$ has the methods of zx, and echo stays out of --json', needs('root'), t => {
+test('host.$ has the methods of zx, and echo stays out of --json', slowTest(needs('root')), t => {
   const body =
     'echo(JSON.stringify([await host.$`echo a; false`.nothrow().text(), await host.$`seq 2`.quiet().lines(), await host.$`echo 3`.json()]))'
   assert.equal(run(t, body, '--json').stderr, '["a\\n",["1","2"],3]\n')
 })
 
-test('a table takes numbers, and a log gets no frames of a spinner', needs('root'), t => {
+test('a table takes numbers, and a log gets no frames of a spinner', slowTest(needs('root')), t => {
   const { all } = run(t, "await spinner(() => sleep(300)); table({ columns: ['keys'], rows: [[20480]] })")
   assert.match(all, /^ +20480$/m)
   assert.doesNotMatch(all, /\r/)
@@ -84,7 +85,7 @@ const MISTAKES = [
   ['const = 1', 1, /own\.ts:3/],
 ] as const
 for (const [body, exit, expected] of sampleOf(MISTAKES, 5, 1))
-  test(`a mistake is explained: ${body}`, needs('root'), t => {
+  test(`a mistake is explained: ${body}`, slowTest(needs('root')), t => {
     const { status, all } = run(t, body)
     assert.match(all, expected)
     assert.doesNotMatch(all, /Report a bug/)
@@ -105,14 +106,18 @@ test('other output erases the progress line, which waits for the end of a spinne
   assert.equal(screen, 'step\r\x1b[Jecho\nstep\r\x1b[Jspin\r\x1b[K  \rstep')
 })
 
-test('every dry run warns that host.$ runs, before the script starts', needs('root'), t => {
+test('every dry run warns that host.$ runs, before the script starts', slowTest(needs('root')), t => {
   assert.match(run(t, "echo('first line')").all, /dry run still runs host\.\$.*first line/s)
 })
 
-test('a refused dry run speaks of the real run, and counts nothing as changed', needs('root'), t => {
-  const body =
-    "await change('Wait', [host], () => host.change`true`); await host.$`false && systemctl stop etcd`"
-  const { status, stdout } = run(t, body, '--dry-run --json')
-  assert.equal(status, 5)
-  assert.match(stdout, /the real run would be refused.*"exit":5,"changed":0,.*"wouldChange":1/s)
-})
+test(
+  'a refused dry run speaks of the real run, and counts nothing as changed',
+  slowTest(needs('root')),
+  t => {
+    const body =
+      "await change('Wait', [host], () => host.change`true`); await host.$`false && systemctl stop etcd`"
+    const { status, stdout } = run(t, body, '--dry-run --json')
+    assert.equal(status, 5)
+    assert.match(stdout, /the real run would be refused.*"exit":5,"changed":0,.*"wouldChange":1/s)
+  },
+)

@@ -80,13 +80,17 @@ test('a drain does not make a rolling restart read the members again', async () 
   assert.deepEqual(afterDrain, ['restart', 'restart', 'restart'])
 })
 
-test('a member that stays down in HAProxy is a warning, and the last member is never drained', async t => {
-  const w = await balanced({ readsDown: Number.POSITIVE_INFINITY })
-  skipWaits(t)
-  await w.run(cluster, ['--allow-downtime'], CHANGED)
-  assert.match(JSON.stringify(w.events), /"warning","message":"HAProxy on lb1 sends no clients to etcd2/)
-  assert.deepEqual(w.actions()?.slice(6), ['move-leader', 'systemctl restart'])
-})
+test(
+  'a member that stays down in HAProxy is a warning, and the last member is never drained',
+  slowTest(),
+  async t => {
+    const w = await balanced({ readsDown: Number.POSITIVE_INFINITY })
+    skipWaits(t)
+    await w.run(cluster, ['--allow-downtime'], CHANGED)
+    assert.match(JSON.stringify(w.events), /"warning","message":"HAProxy on lb1 sends no clients to etcd2/)
+    assert.deepEqual(w.actions()?.slice(6), ['move-leader', 'systemctl restart'])
+  },
+)
 
 test('the last member that HAProxy can use does not restart', async t => {
   const w = await balanced({ readsDown: Number.POSITIVE_INFINITY })

@@ -23,6 +23,7 @@ import { HANDED_OUT } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { wantedCas } from '../../../../runbooks/etcd/pki/trusted-cas.ts'
 import { needs } from '../../simulation/needs.ts'
 import { simulate } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { loaded, withLines } from '../inventory/helper.ts'
 import { expiringAt } from './expiry.ts'
@@ -192,7 +193,7 @@ describe('a company CA', needs('openssl'), () => {
     assert.equal(await expiryWarningsOf(withKey('expired etcd root')), '')
   })
 
-  test('a CA is loaded next to a CA with the same name and another type of key', () => {
+  test('a CA is loaded next to a CA with the same name and another type of key', slowTest(), () => {
     const files = company.ca('rsa', { subject: '/CN=Acme etcd', by: 'root', key: 'rsa:2048' })
     company.concat('rsa.pem', 'rsa.pem', 'etcd.pem')
     assert.match(loadCa({ ...files, given: true }, new Date()).facts.algorithm, /rsa/)

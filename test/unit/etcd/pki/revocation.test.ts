@@ -13,6 +13,7 @@ import { revocationList, revokedButInUse } from '../../../../runbooks/etcd/pki/r
 import { secured } from '../../runbooks/promises/fixture.ts'
 import { fakeCluster } from '../../simulation/fake-hosts.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { authority, cluster, memberWith, NOW, spec, uploadsOf } from './fixtures.ts'
 
@@ -144,21 +145,28 @@ test('a CRL of another tool can be read', () => {
   assert.throws(() => decodeCrl(other.subarray(0, -1)))
 })
 
-test('05-pki repairs a damaged CRL from its remains, from pki/ and from the other members', async () => {
-  const w = await secured()
-  const [, retired, saved] = SERIALS as [string, string, string]
-  retire(w.demo, [{ kind: 'client', name: 'billing', serial: retired }])
-  writeFileSync(join(w.demo.pki.directory, 'revoked-serials'), `${saved}\n`)
-  w.write('etcd2', revokedFile, encodeCrl([saved]).toString('latin1'))
-  for (const [length, expected] of [
-    [70, SERIALS],
-    [9, [retired, saved]],
-    [0, [retired, saved]],
-  ] as const) {
-    w.write('etcd1', revokedFile, encodeCrl(SERIALS).toString('latin1', 0, length))
-    await w.run(pki, ['--limit', 'etcd1'])
-    assert.deepEqual(decodeCrl(Buffer.from(w.on('etcd1').files.get(revokedFile)!.text!, 'latin1')), expected)
-  }
-  w.write('etcd1', revokedFile, '-----BEGIN X509 CRL-----')
-  await assert.rejects(w.run(pki), { exit: 5, message: /was not written by these runbooks/ })
-})
+test(
+  '05-pki repairs a damaged CRL from its remains, from pki/ and from the other members',
+  slowTest(),
+  async () => {
+    const w = await secured()
+    const [, retired, saved] = SERIALS as [string, string, string]
+    retire(w.demo, [{ kind: 'client', name: 'billing', serial: retired }])
+    writeFileSync(join(w.demo.pki.directory, 'revoked-serials'), `${saved}\n`)
+    w.write('etcd2', revokedFile, encodeCrl([saved]).toString('latin1'))
+    for (const [length, expected] of [
+      [70, SERIALS],
+      [9, [retired, saved]],
+      [0, [retired, saved]],
+    ] as const) {
+      w.write('etcd1', revokedFile, encodeCrl(SERIALS).toString('latin1', 0, length))
+      await w.run(pki, ['--limit', 'etcd1'])
+      assert.deepEqual(
+        decodeCrl(Buffer.from(w.on('etcd1').files.get(revokedFile)!.text!, 'latin1')),
+        expected,
+      )
+    }
+    w.write('etcd1', revokedFile, '-----BEGIN X509 CRL-----')
+    await assert.rejects(w.run(pki), { exit: 5, message: /was not written by these runbooks/ })
+  },
+)

@@ -5,6 +5,7 @@ import { type TestContext, test } from 'node:test'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import { needs } from '../../simulation/needs.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 // Files below the directory of another user. That user is `daemon`, who owns `home`. Only root may read or change `vault`.
 
@@ -124,7 +125,7 @@ test('a rollback restores the first version with its mode, and removes new files
   assert.deepEqual([shell('ls -A home'), shell('ls -A kept')], ['a', ''])
 })
 
-test('a rollback as the user works after a kill at any point', asRoot, async t => {
+test('a rollback as the user works after a kill at any point', slowTest(asRoot), async t => {
   const { run, put, keep, read, shell, killedAnywhere } = home(t, 'install -m 666 /dev/null count')
   const reset = () => void shell(`rm -rf kept; ${OLD}`)
   await killedAnywhere(reset, [...keep('home/a', 'old\n'), put('home/a')], async place => {

@@ -86,19 +86,23 @@ test('a run without the lock may read, and exits with code 4 at its first change
   assert.throws(() => lock.require('Restart etcd1'), { exit: 4, message: /is running 08-backup/ })
 })
 
-test('a refused run that holds a rebooted machine during a slow read does not stop the first run', async () => {
-  const lock = clusterLock('18-reboot on demo', NO_WAIT, () => {})
-  for (const busy of [{ a: 0 }, { b: 6 }] as Record<string, number>[])
-    await lock.take(
-      new Map(
-        [...fleet(busy).fleet].map(([name, one]) => [
-          name,
-          { ...one, note: () => {} } as unknown as Connection,
-        ]),
-      ),
-    )
-  lock.require('Reboot etcd3')
-})
+test(
+  'a refused run that holds a rebooted machine during a slow read does not stop the first run',
+  slowTest(),
+  async () => {
+    const lock = clusterLock('18-reboot on demo', NO_WAIT, () => {})
+    for (const busy of [{ a: 0 }, { b: 6 }] as Record<string, number>[])
+      await lock.take(
+        new Map(
+          [...fleet(busy).fleet].map(([name, one]) => [
+            name,
+            { ...one, note: () => {} } as unknown as Connection,
+          ]),
+        ),
+      )
+    lock.require('Reboot etcd3')
+  },
+)
 
 test('one of two runs wins, although only one reaches the first machine', slowTest(), async () => {
   const holders = new Map<string, string>()

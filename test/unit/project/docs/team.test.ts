@@ -8,6 +8,7 @@ import { ROOT } from '../../../lab/paths.ts'
 import { restarted } from '../../runbooks/promises/fixture.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { simulate } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started } from '../../simulation/started.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { textOf } from './files.ts'
@@ -34,7 +35,7 @@ test('an own runbook writes its own template', async () => {
     assert.match(files.get('/etc/systemd/journald.conf.d/etcd.conf')?.text ?? '', /^SystemMaxUse=2G$/m)
 })
 
-test('the smallest runbook has help', () => {
+test('the smallest runbook has help', slowTest(), () => {
   writeFileSync(join(infra, 'trim.ts'), smallest!)
   const help = execFileSync(`${ROOT}bin/zx`, ['trim.ts', '--help'], { cwd: infra })
   assert.match(String(help), /^Usage: .*\nTrim\.\n\nOptions:/)

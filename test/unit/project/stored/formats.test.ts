@@ -26,6 +26,7 @@ import { revokedOnMembers } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { retiredCas } from '../../../../runbooks/etcd/pki/serial-record.ts'
 import { runningEtcd } from '../../simulation/etcd.ts'
 import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { copyFiles, RELEASES, storedBy } from './releases.ts'
 
 // test/stored/record.sh shows what each release has done to its cluster.
@@ -81,7 +82,7 @@ for (const version of RELEASES) {
 
   test(
     `without pki.leafDays, 05-pki extends the certificates of ${version}`,
-    needs('xz', 'restic'),
+    slowTest(needs('xz', 'restic')),
     async t => {
       const w = storedBy(version, t)
       delete w.cluster.pki.leafDays
@@ -138,7 +139,7 @@ for (const version of RELEASES) {
       assert.deepEqual(snapshotAt(join(cluster.backup.fetchTo, manifest.file)).manifest, manifest)
   })
 
-  test(`restic returns the last backup and pki/ of ${version}`, needs('xz', 'restic'), async t => {
+  test(`restic returns the last backup and pki/ of ${version}`, slowTest(needs('xz', 'restic')), async t => {
     const w = storedBy(version, t)
     const { pki, backup } = w.cluster
     assert.equal(isPkiCopyOutdated(w.cluster), false)

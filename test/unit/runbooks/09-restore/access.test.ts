@@ -75,17 +75,21 @@ test('a restore switches authentication on again, with one question and without 
 })
 
 for (const words of [RESTORE, ['--from-survivor'], ['--from-survivor', '--without', 'etcd2,etcd3']])
-  test(`old rights and passwords end in the same run: ${words[0]} ${words.slice(2)}`, async () => {
-    const w = await withOldRights()
-    if (words !== RESTORE) lose(w, 'etcd2', 'etcd3')
-    if (words.includes('--without')) for (const name of ['etcd2', 'etcd3']) w.switchOff(name)
-    await w.restore(words)
-    assertApplied(w)
-    assert.notEqual(w.passwords.get('root'), 'old')
-    assert.equal(w.asked.length, 1)
-    assert.match(w.log.join(), /revoke-role.*close_connections/)
-    assert.doesNotMatch(w.state(), /open-watches/)
-  })
+  test(
+    `old rights and passwords end in the same run: ${words[0]} ${words.slice(2)}`,
+    slowTest(),
+    async () => {
+      const w = await withOldRights()
+      if (words !== RESTORE) lose(w, 'etcd2', 'etcd3')
+      if (words.includes('--without')) for (const name of ['etcd2', 'etcd3']) w.switchOff(name)
+      await w.restore(words)
+      assertApplied(w)
+      assert.notEqual(w.passwords.get('root'), 'old')
+      assert.equal(w.asked.length, 1)
+      assert.match(w.log.join(), /revoke-role.*close_connections/)
+      assert.doesNotMatch(w.state(), /open-watches/)
+    },
+  )
 
 test('a killed restore also applies access when it resumes', slowTest(), async () => {
   const count = await commandsOf(await withClients(ACCESS), w => w.restore(RESTORE))
@@ -106,7 +110,7 @@ test('without the current pki/, the data is restored, and each run fails until a
   assert.match(await undone(w), /brought back the users.*13-client-access/s)
 })
 
-test('a restore neither adds nor revokes a client', async () => {
+test('a restore neither adds nor revokes a client', slowTest(), async () => {
   const { reports, ...others } = ACCESS
   for (const [access, expected] of [
     [others, /inventory lacks reports.*13-client-access/s],
@@ -131,22 +135,26 @@ test('a restore does not make the first switch to authentication, also if it res
   assert.equal(w.etcd.on, false)
 })
 
-test('if etcd was down, authentication stays off for a program that may not be prepared', async () => {
-  const patroni = { '/service/pg/initialize': '', '/service/pg/config': {} }
-  for (const [keys, hasUsers, isSwitched] of [
-    [patroni, false, true],
-    [patroni, true, false],
-    [{ '/other/pg/initialize': '', '/other/pg/config': {} }, false, false],
-    [{ '/registry/namespaces/default': '' }, false, false],
-  ] as const) {
-    const w = await withClients(CLIENTS, ({ etcd }) => hasUsers && etcd.users.set('pg-main', []))
-    w.scan.keys = keys
-    stopAll(w)
-    if (isSwitched) await w.restore(RESTORE)
-    else assert.match(await undone(w), /could lock out.*13-client-access.*systemctl restart patroni/s)
-    assert.equal(w.etcd.on, isSwitched)
-  }
-})
+test(
+  'if etcd was down, authentication stays off for a program that may not be prepared',
+  slowTest(),
+  async () => {
+    const patroni = { '/service/pg/initialize': '', '/service/pg/config': {} }
+    for (const [keys, hasUsers, isSwitched] of [
+      [patroni, false, true],
+      [patroni, true, false],
+      [{ '/other/pg/initialize': '', '/other/pg/config': {} }, false, false],
+      [{ '/registry/namespaces/default': '' }, false, false],
+    ] as const) {
+      const w = await withClients(CLIENTS, ({ etcd }) => hasUsers && etcd.users.set('pg-main', []))
+      w.scan.keys = keys
+      stopAll(w)
+      if (isSwitched) await w.restore(RESTORE)
+      else assert.match(await undone(w), /could lock out.*13-client-access.*systemctl restart patroni/s)
+      assert.equal(w.etcd.on, isSwitched)
+    }
+  },
+)
 
 test('a failed change of users does not stop the restore, and its advice is not the restore', async () => {
   const w = await withClients(ACCESS)

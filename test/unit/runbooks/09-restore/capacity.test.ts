@@ -11,6 +11,7 @@ import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
 import { simulate } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { restorable } from './restorable.ts'
 
 const snapshot = snapshotOf(0)
@@ -34,18 +35,22 @@ const FORMS = {
   'a survivor': ['--from-survivor'],
 }
 for (const [source, words] of Object.entries(FORMS)) {
-  test(`a restore from ${source} checks quota and disk before any question or change`, async () => {
-    const smallDisk = lost(1e6)
-    smallDisk.machines.get('etcd3')!.free = 10e6
-    for (const [w, message] of [
-      [lost(4000), 'The snapshot is too large for the quota: 4 kB of 4 kB'],
-      [smallDisk, 'etcd3 has 10 MB free on /, but the restore needs 128 MB'],
-    ] as const) {
-      for (const more of [[], ['--dry-run'], ['--set-up'], ['--set-up', '--dry-run']])
-        await assert.rejects(w.restore([...words, ...more]), { exit: 5, message })
-      assert.deepEqual([w.log, w.asked], [[], []])
-    }
-  })
+  test(
+    `a restore from ${source} checks quota and disk before any question or change`,
+    slowTest(),
+    async () => {
+      const smallDisk = lost(1e6)
+      smallDisk.machines.get('etcd3')!.free = 10e6
+      for (const [w, message] of [
+        [lost(4000), 'The snapshot is too large for the quota: 4 kB of 4 kB'],
+        [smallDisk, 'etcd3 has 10 MB free on /, but the restore needs 128 MB'],
+      ] as const) {
+        for (const more of [[], ['--dry-run'], ['--set-up'], ['--set-up', '--dry-run']])
+          await assert.rejects(w.restore([...words, ...more]), { exit: 5, message })
+        assert.deepEqual([w.log, w.asked], [[], []])
+      }
+    },
+  )
 
   test(`a restore from ${source} applies the advised quota, and no other setting`, async () => {
     const w = lost(4000)

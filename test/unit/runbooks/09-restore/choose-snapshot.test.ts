@@ -7,6 +7,7 @@ import { findById } from '../../../../runbooks/etcd/backup/catalog.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { lose, stopAll } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 
@@ -104,18 +105,22 @@ test('an unknown backup name restores nothing', async () => {
   assert.deepEqual(w.log, [])
 })
 
-test('a name with two checksums is refused, and the ID from the list selects a backup', async () => {
-  const w = restorable()
-  const good = backup(w, 'etcd2', 20, {})
-  backup(w, 'etcd1', 21, { file: good.file })
-  for (const name of [good.file, 'latest'])
-    assert.deepEqual(await advice(w, ['--snapshot', name]), ['--snapshot', 'list'])
-  await w.restore(['--snapshot', 'list'])
-  const rows = w.events.flatMap(event => (event.event === 'table' ? event.rows : []))
-  assert.equal(rows.length, 2)
-  await w.restore(['--snapshot', rows.find(row => row.includes('etcd2'))![0]!.split(' ID ')[1]!])
-  assert.ok(w.holds(good))
-})
+test(
+  'a name with two checksums is refused, and the ID from the list selects a backup',
+  slowTest(),
+  async () => {
+    const w = restorable()
+    const good = backup(w, 'etcd2', 20, {})
+    backup(w, 'etcd1', 21, { file: good.file })
+    for (const name of [good.file, 'latest'])
+      assert.deepEqual(await advice(w, ['--snapshot', name]), ['--snapshot', 'list'])
+    await w.restore(['--snapshot', 'list'])
+    const rows = w.events.flatMap(event => (event.event === 'table' ? event.rows : []))
+    assert.equal(rows.length, 2)
+    await w.restore(['--snapshot', rows.find(row => row.includes('etcd2'))![0]!.split(' ID ')[1]!])
+    assert.ok(w.holds(good))
+  },
+)
 
 test('latest is refused if a former cluster on a member has accepted writes since the restore', async () => {
   const w = restorable()

@@ -4,6 +4,7 @@ import { ACCIDENTS } from '../../../reliability/disasters/simulated/accidents.ts
 import { assertRecovered, recover, siteOf } from '../../../reliability/disasters/simulated/disaster.ts'
 import { simulateHosts } from '../../../reliability/disasters/simulated/hosts.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 const CUT = /^etcd1 and etcd3 cannot connect to each other$/
 
@@ -13,16 +14,20 @@ const withBackup = async () => {
   return hosts
 }
 
-test('the advice recovers two survivors of five members that cannot connect to each other', async () => {
-  const commands = await recover({
-    size: 5,
-    events: [
-      ['isolated', 4],
-      ['gone', 2, 3, 5],
-    ],
-  })
-  assert.match(commands.join(', '), /reconnect etcd\d, 09-restore --from-survivor/)
-})
+test(
+  'the advice recovers two survivors of five members that cannot connect to each other',
+  slowTest(),
+  async () => {
+    const commands = await recover({
+      size: 5,
+      events: [
+        ['isolated', 4],
+        ['gone', 2, 3, 5],
+      ],
+    })
+    assert.match(commands.join(', '), /reconnect etcd\d, 09-restore --from-survivor/)
+  },
+)
 
 for (const words of [['--snapshot', 'latest'], ['--from-survivor'], ['--from-survivor', '--dry-run']])
   test(`a cut link stops a restore before any change: ${words.join(' ')}`, async () => {

@@ -30,23 +30,27 @@ const prepared = async (hasRestic = true) => {
 }
 const savedAt = (address: string) => ['--snapshot', snapshotOf(Number(address.slice(-2)), { address }).path]
 
-test('a drill applies access, but changes no client folder, and has no advice for production', async () => {
-  for (const isKilled of [false, true]) {
-    const { w, folders, printed } = await prepared()
-    const before = folders()
-    const drill = () => w.restore([...savedAt('10.9.0.11'), '--set-up'])
-    if (isKilled) {
-      w.onRequest(() => w.log.some(line => line.includes('exchange_data')) && w.killAfter(0))
-      await assert.rejects(drill(), Killed)
-      w.onRequest(() => {})
-      w.killAfter(Number.POSITIVE_INFINITY)
+test(
+  'a drill applies access, but changes no client folder, and has no advice for production',
+  slowTest(),
+  async () => {
+    for (const isKilled of [false, true]) {
+      const { w, folders, printed } = await prepared()
+      const before = folders()
+      const drill = () => w.restore([...savedAt('10.9.0.11'), '--set-up'])
+      if (isKilled) {
+        w.onRequest(() => w.log.some(line => line.includes('exchange_data')) && w.killAfter(0))
+        await assert.rejects(drill(), Killed)
+        w.onRequest(() => {})
+        w.killAfter(Number.POSITIVE_INFINITY)
+      }
+      await (isKilled ? w.restore([]) : drill())
+      assert.doesNotMatch(printed(), HARMFUL)
+      assert.match(adviceText(w.next()), /If they replace lost machines/)
+      assert.deepEqual([folders(), w.etcd.on], [before, true])
     }
-    await (isKilled ? w.restore([]) : drill())
-    assert.doesNotMatch(printed(), HARMFUL)
-    assert.match(adviceText(w.next()), /If they replace lost machines/)
-    assert.deepEqual([folders(), w.etcd.on], [before, true])
-  }
-})
+  },
+)
 
 test(
   'a restore at an address of the snapshot, without --set-up or restic, or in a cluster with backups has all steps',

@@ -5,6 +5,7 @@ import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { killedRuns, moments, rewinding } from '../../simulation/kill.ts'
 import { sandbox, sent } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { rename } from './data-functions.ts'
 import { restorable } from './restorable.ts'
 
@@ -27,33 +28,41 @@ const assertRolledBack = (w: World) => {
   }
 }
 
-test('giving up brings the previous data back, and another snapshot can be restored', async () => {
-  const w = await failedRestore()
-  await w.restore(GIVE_UP)
-  assertRolledBack(w)
-  for (const left of w.left()) assert.match(left, /given-up-TIME\/member: restored/)
-  assert.equal(await w.restore(GIVE_UP), 0)
-  w.refusing = []
-  const { path, manifest } = snapshotOf(1)
-  await w.restore(['--snapshot', path])
-  assert.ok(w.holds(manifest))
-})
-
-test('giving up resumes after a kill or a reboot, and never turns back into a restore', async () => {
-  const prepare = () => failedRestore(['etcd2', 'etcd3'])
-  const whole = await prepare()
-  const before = whole.log.length
-  await whole.restore(GIVE_UP)
-  const points = moments(whole.log.length - before, 3)
-  for await (const { w, at } of killedRuns(points, rewinding(await prepare()), w => w.restore(GIVE_UP))) {
-    if (at % 2) w.reboot()
-    if (w.left().join().includes('giving-up'))
-      await assert.rejects(w.restore(RESTORE), /rollback is not finished/)
+test(
+  'giving up brings the previous data back, and another snapshot can be restored',
+  slowTest(),
+  async () => {
+    const w = await failedRestore()
     await w.restore(GIVE_UP)
     assertRolledBack(w)
-    assert.deepEqual(w.left(), whole.left(), `killed after ${at} commands`)
-  }
-})
+    for (const left of w.left()) assert.match(left, /given-up-TIME\/member: restored/)
+    assert.equal(await w.restore(GIVE_UP), 0)
+    w.refusing = []
+    const { path, manifest } = snapshotOf(1)
+    await w.restore(['--snapshot', path])
+    assert.ok(w.holds(manifest))
+  },
+)
+
+test(
+  'giving up resumes after a kill or a reboot, and never turns back into a restore',
+  slowTest(),
+  async () => {
+    const prepare = () => failedRestore(['etcd2', 'etcd3'])
+    const whole = await prepare()
+    const before = whole.log.length
+    await whole.restore(GIVE_UP)
+    const points = moments(whole.log.length - before, 3)
+    for await (const { w, at } of killedRuns(points, rewinding(await prepare()), w => w.restore(GIVE_UP))) {
+      if (at % 2) w.reboot()
+      if (w.left().join().includes('giving-up'))
+        await assert.rejects(w.restore(RESTORE), /rollback is not finished/)
+      await w.restore(GIVE_UP)
+      assertRolledBack(w)
+      assert.deepEqual(w.left(), whole.left(), `killed after ${at} commands`)
+    }
+  },
+)
 
 test('a restore that was killed before the members started can be given up', async () => {
   const { log } = await failedRestore()

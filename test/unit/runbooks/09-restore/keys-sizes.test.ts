@@ -6,6 +6,7 @@ import { sh } from '../../../../lib/steps/script.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { comparing, KEYS } from './comparing.ts'
 
 test('--keys first says that a count of many keys delays writes', async () => {
@@ -37,7 +38,7 @@ test('H4: a member with little memory gets only as many values as fit, even if a
   assert.deepEqual(await argumentsWith(100), { first: '7', pageSize: '1' })
 })
 
-test('a large database is compared in small pages, unless its keys are small', async () => {
+test('a large database is compared in small pages, unless its keys are small', slowTest(), async () => {
   const pageSizeWith = async (keys: number) => {
     const w = comparing({})
     Object.assign(w, { used: 700e6, keys })

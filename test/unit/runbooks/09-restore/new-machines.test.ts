@@ -9,6 +9,7 @@ import type { RestoreRun } from '../../../../runbooks/tasks/09-restore/options.t
 import { admitNewMachines } from '../../../../runbooks/tasks/09-restore/set-up.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { lose } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 
@@ -40,7 +41,7 @@ const restored = async (emptied: string[], words: string[] = [], edit = (_: Clus
   return { included, next: adviceText(w.next()) }
 }
 
-test('before a new machine starts, all members get their firewall rules', async () => {
+test('before a new machine starts, all members get their firewall rules', slowTest(), async () => {
   const { included, next } = await restored(['etcd2', 'etcd3'], ['--set-up'])
   assert.ok(included.includes('00 etcd1,etcd2,etcd3'), included.join())
   assert.match(next, /runbooks\/all.ts/)

@@ -9,6 +9,7 @@ import { terminal } from '../../../../lib/output/terminal.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { CLIENTS } from '../../etcd/clients/programs.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { stopAll } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 import { withClients } from './with-clients.ts'
@@ -59,18 +60,22 @@ test('after a restore, the last primary must lead before Patroni starts on anoth
   }
 })
 
-test('a restore names Patroni unless the keys show that Patroni does not use the cluster', async () => {
-  assert.doesNotMatch(await eventsOf(adopted(/none/)), /patroni/i)
-  const [down, large] = [adopted(/none/), adopted(/none/)]
-  for (const machine of down.machines.values()) machine.runs = false
-  large.used = 2e9
-  assert.doesNotMatch(await eventsOf(down), /restart patroni/i, 'the restored keys show it')
-  assert.match(down.asked[0]!, CONDITIONAL)
-  assert.doesNotMatch(await eventsOf(large), /patroni/i)
-  const unread = adopted(/none/, 'incomplete')
-  assert.match(await eventsOf(unread), ORDER)
-  assert.match(unread.asked[0]!, CONDITIONAL)
-})
+test(
+  'a restore names Patroni unless the keys show that Patroni does not use the cluster',
+  slowTest(),
+  async () => {
+    assert.doesNotMatch(await eventsOf(adopted(/none/)), /patroni/i)
+    const [down, large] = [adopted(/none/), adopted(/none/)]
+    for (const machine of down.machines.values()) machine.runs = false
+    large.used = 2e9
+    assert.doesNotMatch(await eventsOf(down), /restart patroni/i, 'the restored keys show it')
+    assert.match(down.asked[0]!, CONDITIONAL)
+    assert.doesNotMatch(await eventsOf(large), /patroni/i)
+    const unread = adopted(/none/, 'incomplete')
+    assert.match(await eventsOf(unread), ORDER)
+    assert.match(unread.asked[0]!, CONDITIONAL)
+  },
+)
 
 test('the old keys that choose a primary are deleted after the replicas stop, and before the primary restarts', async () => {
   const events = await eventsOf(adopted(/^restored/))
@@ -89,20 +94,24 @@ test('the old keys that choose a primary are deleted after the replicas stop, an
   )
 })
 
-test('the steps name each Patroni cluster in the restored data, and have a placeholder if some may be missing', async () => {
-  const large = answering(['/pg/main/'])
-  large.used = 2e9
-  const many = Array.from({ length: 21 }, (_, at) => `/pg/${at}/`)
-  for (const [w, expected] of [
-    [answering(['/a/b/', '/c/d/', '/$(id)/']), ['/a/b/', '/c/d/']],
-    [adopted(/^old/), []],
-    [adopted(/none/, 'incomplete'), ['/NAMESPACE/SCOPE/']],
-    [large, ['/pg/main/']],
-    [answering(['/service/pg/'], 'incomplete'), ['/service/pg/', '/NAMESPACE/SCOPE/']],
-    [answering(many), [...many.slice(0, 20), '/NAMESPACE/SCOPE/']],
-  ] as const)
-    assert.deepEqual((await eventsOf(w)).match(/(?<= del )\S+(?=\$key)/g) ?? [], expected)
-})
+test(
+  'the steps name each Patroni cluster in the restored data, and have a placeholder if some may be missing',
+  slowTest(),
+  async () => {
+    const large = answering(['/pg/main/'])
+    large.used = 2e9
+    const many = Array.from({ length: 21 }, (_, at) => `/pg/${at}/`)
+    for (const [w, expected] of [
+      [answering(['/a/b/', '/c/d/', '/$(id)/']), ['/a/b/', '/c/d/']],
+      [adopted(/^old/), []],
+      [adopted(/none/, 'incomplete'), ['/NAMESPACE/SCOPE/']],
+      [large, ['/pg/main/']],
+      [answering(['/service/pg/'], 'incomplete'), ['/service/pg/', '/NAMESPACE/SCOPE/']],
+      [answering(many), [...many.slice(0, 20), '/NAMESPACE/SCOPE/']],
+    ] as const)
+      assert.deepEqual((await eventsOf(w)).match(/(?<= del )\S+(?=\$key)/g) ?? [], expected)
+  },
+)
 
 test('the operator learns to stop the replicas while the old cluster still runs, also in a dry run', async () => {
   const STOP = /Stop Patroni on every replica.*failsafe_mode.*--dry-run.*systemctl stop patroni/
@@ -159,7 +168,7 @@ test('with several Patroni clusters, no step stops the primary of another cluste
   }
 })
 
-test('the first question of a restore names the effect on PostgreSQL', async () => {
+test('the first question of a restore names the effect on PostgreSQL', slowTest(), async () => {
   for (const words of [RESTORE, ['--from-survivor', '--without', 'etcd2,etcd3']]) {
     const w = await withClients(CLIENTS, ({ etcd }) => Object.assign(etcd, { on: true }))
     if (words !== RESTORE)
@@ -266,17 +275,21 @@ test('a replica that starts during the question also refuses the restore', async
   assert.doesNotMatch(w.log.join(), /systemctl/)
 })
 
-test('if etcd shows only the primary, the run deletes the old keys, and prints only the restart', async () => {
-  for (const primary of ['primary', 'master', 'standby_leader']) {
-    const w = await withNodes(node(1, primary), node(2, 'replica', { state: 'stopped' }))
-    const events = await eventsOf(w)
-    assert.deepEqual([w.deleted.length, w.deleted.at(-1)], [6, '/db/main/leader'])
-    assert.doesNotMatch(events, /stop patroni|for key in/i)
-    assert.match(events, /systemctl restart patroni.*Only when it leads.*systemctl start patroni/)
-  }
-})
+test(
+  'if etcd shows only the primary, the run deletes the old keys, and prints only the restart',
+  slowTest(),
+  async () => {
+    for (const primary of ['primary', 'master', 'standby_leader']) {
+      const w = await withNodes(node(1, primary), node(2, 'replica', { state: 'stopped' }))
+      const events = await eventsOf(w)
+      assert.deepEqual([w.deleted.length, w.deleted.at(-1)], [6, '/db/main/leader'])
+      assert.doesNotMatch(events, /stop patroni|for key in/i)
+      assert.match(events, /systemctl restart patroni.*Only when it leads.*systemctl start patroni/)
+    }
+  },
+)
 
-test('if a replica may run, the restore keeps the old keys, and prints all steps', async () => {
+test('if a replica may run, the restore keeps the old keys, and prints all steps', slowTest(), async () => {
   const [down, overridden] = [
     await withNodes(PRIMARY, node(2, 'replica')),
     await withNodes(PRIMARY, node(2, 'replica')),

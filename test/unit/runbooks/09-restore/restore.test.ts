@@ -104,21 +104,25 @@ test('each step is done on every member before the next begins', async () => {
   assert.match(w.log.join(), /timeout 1 systemctl stop etcd/, 'open watches delay a stop by 1 s at most')
 })
 
-test('members stop and start at the same time, but start in turn with the initial corruption check', async () => {
-  for (const [config, startsTogether] of [
-    [{}, true],
-    [{ 'experimental-initial-corrupt-check': true }, false],
-    [{ 'feature-gates': 'InitialCorruptCheck=true' }, false],
-  ] as const) {
-    const w = restorable(3, ({ etcd }) => Object.assign(etcd, { config }))
-    await w.restore(RESTORE)
-    const isTogether = (verb: string) =>
-      w.events
-        .flatMap(event => (event.event === 'mutation' && event.step.startsWith(verb) ? [event.phase] : []))
-        .indexOf('end') === 3
-    assert.deepEqual([isTogether('Stop'), isTogether('Start')], [true, startsTogether])
-  }
-})
+test(
+  'members stop and start at the same time, but start in turn with the initial corruption check',
+  slowTest(),
+  async () => {
+    for (const [config, startsTogether] of [
+      [{}, true],
+      [{ 'experimental-initial-corrupt-check': true }, false],
+      [{ 'feature-gates': 'InitialCorruptCheck=true' }, false],
+    ] as const) {
+      const w = restorable(3, ({ etcd }) => Object.assign(etcd, { config }))
+      await w.restore(RESTORE)
+      const isTogether = (verb: string) =>
+        w.events
+          .flatMap(event => (event.event === 'mutation' && event.step.startsWith(verb) ? [event.phase] : []))
+          .indexOf('end') === 3
+      assert.deepEqual([isTogether('Stop'), isTogether('Start')], [true, startsTogether])
+    }
+  },
+)
 
 test('a restore resumes after a kill at any command, also after a reboot', () =>
   killedAnywhere(async () => restorable(), RESTORE))
@@ -160,24 +164,28 @@ test('a dry run shows all steps and changes nothing', async () => {
   )
 })
 
-test('an interrupted restore resumes without a question or a file, and refuses another snapshot', async () => {
-  const w = restorable()
-  w.onAsked(() => w.killAfter(3))
-  await assert.rejects(w.restore(RESTORE), Killed)
-  assert.equal(w.asked.length, 1)
-  w.asked.length = 0
-  const { path: other } = snapshotOf(1)
-  w.killAfter(Number.POSITIVE_INFINITY)
-  await assert.rejects(w.restore(['--snapshot', other]), {
-    exit: 5,
-    message: /another snapshot is not finished/,
-  })
-  await w.restore([])
-  assert.deepEqual([w.asked, w.wrong], [[], []])
-  assert.ok(w.holds(manifest))
-})
+test(
+  'an interrupted restore resumes without a question or a file, and refuses another snapshot',
+  slowTest(),
+  async () => {
+    const w = restorable()
+    w.onAsked(() => w.killAfter(3))
+    await assert.rejects(w.restore(RESTORE), Killed)
+    assert.equal(w.asked.length, 1)
+    w.asked.length = 0
+    const { path: other } = snapshotOf(1)
+    w.killAfter(Number.POSITIVE_INFINITY)
+    await assert.rejects(w.restore(['--snapshot', other]), {
+      exit: 5,
+      message: /another snapshot is not finished/,
+    })
+    await w.restore([])
+    assert.deepEqual([w.asked, w.wrong], [[], []])
+    assert.ok(w.holds(manifest))
+  },
+)
 
-test('the same snapshot is restored a second time only with --again', async t => {
+test('the same snapshot is restored a second time only with --again', slowTest(), async t => {
   const w = restorable()
   await w.restore(RESTORE)
   assert.equal(await w.restore(RESTORE), 0)
@@ -190,25 +198,29 @@ test('the same snapshot is restored a second time only with --again', async t =>
   await assert.rejects(w.restore([]), { exit: 2 })
 })
 
-test('etcd 3.4.23 restores with etcdctl and without a bump, also into a separate WAL directory', async () => {
-  const w = restorable(3, ({ etcd }) => {
-    etcd.walBase = '/wal'
-    etcd.version = '3.4.23'
-  })
-  const { path: old } = snapshotOf(2, { version: '3.4.23' })
-  await w.restore(['--snapshot', old])
-  const [command = ''] = w.log.filter(line => /^etcd1: .* snapshot restore/.test(line))
-  assert.match(command, /\/opt\/etcd\/3\.4\.23\/etcdctl snapshot restore/)
-  assert.match(command, / --wal-dir=\S+\.restore\/wal/)
-  assert.match(w.log.join('\n'), /etcd1: move_as_etcd \S+\.restore\/wal \/wal\/etcd1\.wal\/wal\.restore/)
-  assert.match(command, / --initial-advertise-peer-urls=https:\/\/10\.0\.0\.11:2380/)
-  assert.doesNotMatch(command, /bump/)
-  assert.match(JSON.stringify(w.events), /restart kube-apiserver first/)
-  assert.match(
-    w.log.join('\n'),
-    /etcd1: exchange_data \/wal\/etcd1\.wal\/wal\.restore \/wal\/etcd1\.wal\/wal /,
-  )
-})
+test(
+  'etcd 3.4.23 restores with etcdctl and without a bump, also into a separate WAL directory',
+  slowTest(),
+  async () => {
+    const w = restorable(3, ({ etcd }) => {
+      etcd.walBase = '/wal'
+      etcd.version = '3.4.23'
+    })
+    const { path: old } = snapshotOf(2, { version: '3.4.23' })
+    await w.restore(['--snapshot', old])
+    const [command = ''] = w.log.filter(line => /^etcd1: .* snapshot restore/.test(line))
+    assert.match(command, /\/opt\/etcd\/3\.4\.23\/etcdctl snapshot restore/)
+    assert.match(command, / --wal-dir=\S+\.restore\/wal/)
+    assert.match(w.log.join('\n'), /etcd1: move_as_etcd \S+\.restore\/wal \/wal\/etcd1\.wal\/wal\.restore/)
+    assert.match(command, / --initial-advertise-peer-urls=https:\/\/10\.0\.0\.11:2380/)
+    assert.doesNotMatch(command, /bump/)
+    assert.match(JSON.stringify(w.events), /restart kube-apiserver first/)
+    assert.match(
+      w.log.join('\n'),
+      /etcd1: exchange_data \/wal\/etcd1\.wal\/wal\.restore \/wal\/etcd1\.wal\/wal /,
+    )
+  },
+)
 
 test('quitting at any step with --confirm stops the restore there', async () => {
   const planned = restorable()
@@ -237,7 +249,7 @@ test('no member stops if the prepared data is lost or outdated while the questio
     }
 })
 
-test('latest stays the confirmed backup while the timers add and remove backups', async t => {
+test('latest stays the confirmed backup while the timers add and remove backups', slowTest(), async t => {
   const old = snapshotOf(10)
   const fresh = snapshotOf(11)
   const make = async () => {

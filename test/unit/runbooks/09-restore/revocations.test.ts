@@ -7,6 +7,7 @@ import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts
 import { decodeCrl, encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { completeRevocationList } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { lose, secured, stopAll } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
@@ -57,7 +58,7 @@ for (const [words, lost] of [
     assert.doesNotMatch(w.log.join(), /exchange_data.*revoked\.crl/)
   })
 
-test('a member that a restore leaves out gets the revocations when it joins', async () => {
+test('a member that a restore leaves out gets the revocations when it joins', slowTest(), async () => {
   const w = withOldLists()
   w.machines.get('etcd2')!.runs = false
   w.switchOff('etcd2')
@@ -69,7 +70,7 @@ test('a member that a restore leaves out gets the revocations when it joins', as
   assert.match(w.log.join(), /etcd2: put_file \S+revoked\.crl.*etcd2: systemctl start etcd.service/)
 })
 
-test('revocations that cannot be read do not stop a restore', async () => {
+test('revocations that cannot be read do not stop a restore', slowTest(), async () => {
   const w = withOldLists()
   writeFileSync(`${w.cluster.pki.directory}/revoked`, '')
   await w.restore(['--snapshot', path])
@@ -77,21 +78,25 @@ test('revocations that cannot be read do not stop a restore', async () => {
   assert.match(JSON.stringify(w.events), /may accept revoked certificates/)
 })
 
-test('--new-cluster gives each member the revocations, except those of the certificates that their owners use', async () => {
-  const w = await secured()
-  const inUse = inspectCertificate(w.on('etcd1').files.get(pair('peer').certificate)!.text!)!.serial
-  recordRevocations(w.demo.pki.directory, inUse)
-  stopAll(w)
-  for (const member of w.demo.members) {
-    const { files } = w.on(member.name)
-    for (const file of files.keys())
-      if (file.startsWith(`${dataDirectory(w.demo, member)}/`)) files.delete(file)
-  }
-  await w.run(startCluster, ['--new-cluster'])
-  assert.deepEqual(crls(w), Array(3).fill(['4711', '4712']))
-})
+test(
+  '--new-cluster gives each member the revocations, except those of the certificates that their owners use',
+  slowTest(),
+  async () => {
+    const w = await secured()
+    const inUse = inspectCertificate(w.on('etcd1').files.get(pair('peer').certificate)!.text!)!.serial
+    recordRevocations(w.demo.pki.directory, inUse)
+    stopAll(w)
+    for (const member of w.demo.members) {
+      const { files } = w.on(member.name)
+      for (const file of files.keys())
+        if (file.startsWith(`${dataDirectory(w.demo, member)}/`)) files.delete(file)
+    }
+    await w.run(startCluster, ['--new-cluster'])
+    assert.deepEqual(crls(w), Array(3).fill(['4711', '4712']))
+  },
+)
 
-test('a load balancer cannot keep a revoked certificate valid by showing it', async () => {
+test('a load balancer cannot keep a revoked certificate valid by showing it', slowTest(), async () => {
   const w = await secured(['loadBalancers: { lb1: 10.0.0.21 }'])
   const stolen = w.on('etcd1').files.get(pair('client').certificate)!.text!
   const { serial } = inspectCertificate(stolen)!

@@ -47,7 +47,7 @@ test('the restored data replaces the old data, which is kept', async t => {
   assert.deepEqual([read('work/data/keys'), read('work/data.before/keys')], ['new', 'old'])
 })
 
-test('a killed exchange keeps both directories, and a second try finishes it', async t => {
+test('a killed exchange keeps both directories, and a second try finishes it', slowTest(), async t => {
   const { run, read, reset, exchange, killedAnywhere } = prepare(t)
   const killed = await killedAnywhere(reset, exchange, async () => {
     const old = [read('work/data/keys'), read('work/data.before/keys')].filter(text => text === 'old')

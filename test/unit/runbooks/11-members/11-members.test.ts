@@ -10,6 +10,7 @@ import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { asked, serving, withData } from '../../simulation/fake-members.ts'
 import { killedRuns, moments } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { edited, withEtcd } from '../promises/fixture.ts'
 
@@ -38,7 +39,7 @@ const killedAnywhere = async (make: () => Promise<World>) => {
   }
 }
 
-test('a member that a restore left out joins empty, and its old data is kept', async () => {
+test('a member that a restore left out joins empty, and its old data is kept', slowTest(), async () => {
   const without = async () => {
     const w = restorable()
     w.switchOff('etcd3')

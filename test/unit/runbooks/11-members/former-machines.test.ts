@@ -77,39 +77,47 @@ test('the question about the revocation comes before the first change', async ()
   assert.match(w.asked.join(), /Revoke the certificates of the old etcd3/)
 })
 
-test('the certificates of a member that leaves are revoked, and reissued when it returns', async () => {
-  const { w, issue, serials, revoked } = await site(temporaryFolder())
-  const old = serials('etcd3')
-  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
-  assert.deepEqual(['etcd1', 'etcd2'].map(revoked), [old, old])
-  await assert.rejects(issue(), { exit: 5, message: /^etcd3 left the cluster demo on / })
-  await w.join()
-  assert.match(w.asked.join('\n'), /etcd3 left the cluster demo on .* UTC, .* This adds etcd3 again/)
-  await issue()
-  assert.deepEqual(
-    serials('etcd3').filter(serial => old.includes(serial)),
-    [],
-  )
-})
+test(
+  'the certificates of a member that leaves are revoked, and reissued when it returns',
+  slowTest(),
+  async () => {
+    const { w, issue, serials, revoked } = await site(temporaryFolder())
+    const old = serials('etcd3')
+    await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
+    assert.deepEqual(['etcd1', 'etcd2'].map(revoked), [old, old])
+    await assert.rejects(issue(), { exit: 5, message: /^etcd3 left the cluster demo on / })
+    await w.join()
+    assert.match(w.asked.join('\n'), /etcd3 left the cluster demo on .* UTC, .* This adds etcd3 again/)
+    await issue()
+    assert.deepEqual(
+      serials('etcd3').filter(serial => old.includes(serial)),
+      [],
+    )
+  },
+)
 
-test('a machine that was replaced while it was off returns only after the name is typed, and without its data', async () => {
-  const { w, issue } = await site(temporaryFolder())
-  const old = structuredClone(w.machines.get('etcd2')!)
-  w.wipe('etcd2')
-  w.furnish(w.cluster.members[1]!, false)
-  await issue('etcd2')
-  await w.join()
-  w.machines.set('etcd2', { ...old, runs: false })
-  w.closeTerminal()
-  w.log.length = 0
-  await assert.rejects(w.join(w.cluster, ['--yes']), {
-    exit: 2,
-    message: /etcd2 left .* inventory may be old/,
-  })
-  assert.equal(w.log.length, 0)
-  await w.join(w.cluster, ['--yes', '--confirm-cluster', 'demo'])
-  assert.match(w.log.join('\n'), /etcd2: rename_data.*remove_file \S+left.*member add etcd2/s)
-})
+test(
+  'a machine that was replaced while it was off returns only after the name is typed, and without its data',
+  slowTest(),
+  async () => {
+    const { w, issue } = await site(temporaryFolder())
+    const old = structuredClone(w.machines.get('etcd2')!)
+    w.wipe('etcd2')
+    w.furnish(w.cluster.members[1]!, false)
+    await issue('etcd2')
+    await w.join()
+    w.machines.set('etcd2', { ...old, runs: false })
+    w.closeTerminal()
+    w.log.length = 0
+    await assert.rejects(w.join(w.cluster, ['--yes']), {
+      exit: 2,
+      message: /etcd2 left .* inventory may be old/,
+    })
+    assert.equal(w.log.length, 0)
+    await w.join(w.cluster, ['--yes', '--confirm-cluster', 'demo'])
+    assert.match(w.log.join('\n'), /etcd2: rename_data.*remove_file \S+left.*member add etcd2/s)
+  },
+)
 
 test('--replace does not add a machine that was removed while it was off', async () => {
   const { w } = await site(temporaryFolder())

@@ -14,6 +14,7 @@ import { site, TEAMS } from '../../etcd/clients/site.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { asked } from '../../simulation/fake-members.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { withoutEffect } from '../../simulation/without-effect.ts'
 
 test('each client gets a user, a role and a folder, and a rerun changes nothing', async () => {
@@ -161,19 +162,23 @@ test('a client whose certificate was revoked is given another one', async () => 
   assert.equal(serial, inspectCertificate(before)?.serial)
 })
 
-test('a certificate that was copied to the name “revoked” gets an error, and the advice revokes it', async () => {
-  const { w, directory, revoked } = await site()
-  await w.run(access)
-  const leaked = readFileSync(join(directory, 'access/team-a/team-a.crt'), 'utf8')
-  writeFileSync(join(directory, 'revoked'), leaked)
-  for (const runbook of [access, pki])
-    await assert.rejects(w.run(runbook), { message: /\/revoked is a file, but must be a directory$/ })
-  const { details } = await w.run(access).catch(problem => problem)
-  for (const line of adviceLines(details.next))
-    if ('command' in line) execFileSync('sh', ['-ec', line.command ?? ''])
-  await w.run(access)
-  assert.deepEqual(revoked()[0], [inspectCertificate(leaked)?.serial])
-})
+test(
+  'a certificate that was copied to the name “revoked” gets an error, and the advice revokes it',
+  slowTest(),
+  async () => {
+    const { w, directory, revoked } = await site()
+    await w.run(access)
+    const leaked = readFileSync(join(directory, 'access/team-a/team-a.crt'), 'utf8')
+    writeFileSync(join(directory, 'revoked'), leaked)
+    for (const runbook of [access, pki])
+      await assert.rejects(w.run(runbook), { message: /\/revoked is a file, but must be a directory$/ })
+    const { details } = await w.run(access).catch(problem => problem)
+    for (const line of adviceLines(details.next))
+      if ('command' in line) execFileSync('sh', ['-ec', line.command ?? ''])
+    await w.run(access)
+    assert.deepEqual(revoked()[0], [inspectCertificate(leaked)?.serial])
+  },
+)
 
 test('authentication stays off if the users are missing', async () => {
   const { w, etcd } = await site()
@@ -183,7 +188,7 @@ test('authentication stays off if the users are missing', async () => {
   assert.equal(etcd.on, false)
 })
 
-test('the run is refused if no member serves requests', async () => {
+test('the run is refused if no member serves requests', slowTest(), async () => {
   const { w } = await site()
   for (const m of w.machines.values()) m.runs = false
   await assert.rejects(w.run(access), { message: /^No member of demo serves/, exit: 5 })

@@ -43,7 +43,7 @@ describe('a new cluster', () => {
     assert.equal(await w.run(all), 0)
   })
 
-  test('gets its clients in the same run, and the dry run names them', async () => {
+  test('gets its clients in the same run, and the dry run names them', slowTest(), async () => {
     const w = empty()
     w.demo.access = { ...TEAMS, web: WEB }
     assert.ok(await w.run(all, ['--dry-run']))
@@ -63,7 +63,7 @@ describe('a new cluster', () => {
     assert.match(JSON.stringify(w.events), /users of team-a and reports.*13-client-access/)
   })
 
-  test('keeps it off with authentication: false, and without TLS', async () => {
+  test('keeps it off with authentication: false, and without TLS', slowTest(), async () => {
     const off = empty()
     Object.assign(off.demo, { access: TEAMS, authentication: false })
     await off.run(all)

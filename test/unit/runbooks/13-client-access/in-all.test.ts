@@ -106,19 +106,23 @@ test(
   },
 )
 
-test('status names a removed client without a readable pki/, but not a revoked client', async () => {
-  const { w } = await listing()
-  await w.run(access)
-  w.demo.access = { reports: TEAMS.reports }
-  await w.run(access)
-  w.demo.access = {}
-  const { directory } = w.demo.pki
-  rmSync(directory, { recursive: true })
-  assert.match(await removedInStatus(w), /^fail (?!.*team-a).*reports can still connect/s)
-  // File modes do not stop root.
-  writeFileSync(directory, '')
-  assert.match(await removedInStatus(w), /^fail (?!.*team-a).*reports can still connect/s)
-})
+test(
+  'status names a removed client without a readable pki/, but not a revoked client',
+  slowTest(),
+  async () => {
+    const { w } = await listing()
+    await w.run(access)
+    w.demo.access = { reports: TEAMS.reports }
+    await w.run(access)
+    w.demo.access = {}
+    const { directory } = w.demo.pki
+    rmSync(directory, { recursive: true })
+    assert.match(await removedInStatus(w), /^fail (?!.*team-a).*reports can still connect/s)
+    // File modes do not stop root.
+    writeFileSync(directory, '')
+    assert.match(await removedInStatus(w), /^fail (?!.*team-a).*reports can still connect/s)
+  },
+)
 
 test(
   'all.ts sets up the first clients of an existing cluster, but leaves its authentication, and names the next step',

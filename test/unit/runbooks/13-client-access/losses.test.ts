@@ -101,7 +101,7 @@ test(
   },
 )
 
-test('a member that a run has left out ends its watches in the next run', async () => {
+test('a member that a run has left out ends its watches in the next run', slowTest(), async () => {
   const found = await siteWith(WRITES)
   const { w, demo } = found
   demo.access = { app: NARROW }

@@ -40,15 +40,19 @@ for (const runbook of [all, cluster])
     },
   )
 
-test('a killed --new-cluster applies access when it resumes, also without the option', async () => {
-  const { w, etcd } = await lost()
-  w.onRequest(() => etcd.users.size && w.killAfter(0))
-  await assert.rejects(w.run(cluster, ['--new-cluster']), Killed)
-  w.onRequest(() => {})
-  w.killAfter(Number.POSITIVE_INFINITY)
-  await w.run(cluster)
-  assert.ok(etcd.on)
-})
+test(
+  'a killed --new-cluster applies access when it resumes, also without the option',
+  slowTest(),
+  async () => {
+    const { w, etcd } = await lost()
+    w.onRequest(() => etcd.users.size && w.killAfter(0))
+    await assert.rejects(w.run(cluster, ['--new-cluster']), Killed)
+    w.onRequest(() => {})
+    w.killAfter(Number.POSITIVE_INFINITY)
+    await w.run(cluster)
+    assert.ok(etcd.on)
+  },
+)
 
 test(
   'a client that has no folder yet does not keep authentication off, and all.ts also sets it up',
@@ -66,9 +70,13 @@ test(
   },
 )
 
-test('the clients of a lost cluster have their users before the switch, and their earlier watches end', async () => {
-  const { w } = await lost()
-  w.answers['etcd2 output client_sockets'] = 'sk:1 10.0.0.21:4000'
-  await w.run(cluster, ['--new-cluster'])
-  assert.match(w.log.join('\n'), /user grant-role reports reports.*auth enable.*etcd2: close_connections/s)
-})
+test(
+  'the clients of a lost cluster have their users before the switch, and their earlier watches end',
+  slowTest(),
+  async () => {
+    const { w } = await lost()
+    w.answers['etcd2 output client_sockets'] = 'sk:1 10.0.0.21:4000'
+    await w.run(cluster, ['--new-cluster'])
+    assert.match(w.log.join('\n'), /user grant-role reports reports.*auth enable.*etcd2: close_connections/s)
+  },
+)

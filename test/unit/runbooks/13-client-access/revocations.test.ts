@@ -79,15 +79,19 @@ for (const hasFolders of [true, false])
     },
   )
 
-test('a renewal job between the copy and the revocation hides no earlier certificate', async () => {
-  const { w, current, renew, copyToRevoked, deleteReplacedFolders, revoked } = await site()
-  const certificates = [current(), await renew()]
-  deleteReplacedFolders()
-  copyToRevoked(current())
-  await w.run(pki)
-  await w.run(all)
-  assert.deepEqual(revoked(), serialsOf(...certificates))
-})
+test(
+  'a renewal job between the copy and the revocation hides no earlier certificate',
+  slowTest(),
+  async () => {
+    const { w, current, renew, copyToRevoked, deleteReplacedFolders, revoked } = await site()
+    const certificates = [current(), await renew()]
+    deleteReplacedFolders()
+    copyToRevoked(current())
+    await w.run(pki)
+    await w.run(all)
+    assert.deepEqual(revoked(), serialsOf(...certificates))
+  },
+)
 
 test('a clone that has only the record of a renewal revokes that certificate too', async () => {
   const { w, directory, current, renew, copyToRevoked, revoked } = await site()
@@ -112,20 +116,24 @@ test('the revocation of a replaced certificate asks about its predecessors, and 
   assert.deepEqual([revoked(), current()], [serialsOf(first, second), third])
 })
 
-test('status reports a revocation that has left an earlier certificate valid, and all.ts completes it', async () => {
-  const { w, current, renew, copyToRevoked, revoked, failures } = await site()
-  const [first, second] = [current(), await renew()]
-  copyToRevoked(second)
-  await w.run(run => revoke(run, 'Revoke one certificate', revokedLocally(run.cluster)))
-  await w.run(pki)
-  assert.match(
-    await failures(),
-    /revocation of reports has left earlier certificates valid.*13-client-access/s,
-  )
-  await w.run(all)
-  assert.match(w.asked.join(), /earlier certificate of reports/)
-  assert.deepEqual([revoked(), await failures(), await w.run(all)], [serialsOf(first, second), '', 0])
-})
+test(
+  'status reports a revocation that has left an earlier certificate valid, and all.ts completes it',
+  slowTest(),
+  async () => {
+    const { w, current, renew, copyToRevoked, revoked, failures } = await site()
+    const [first, second] = [current(), await renew()]
+    copyToRevoked(second)
+    await w.run(run => revoke(run, 'Revoke one certificate', revokedLocally(run.cluster)))
+    await w.run(pki)
+    assert.match(
+      await failures(),
+      /revocation of reports has left earlier certificates valid.*13-client-access/s,
+    )
+    await w.run(all)
+    assert.match(w.asked.join(), /earlier certificate of reports/)
+    assert.deepEqual([revoked(), await failures(), await w.run(all)], [serialsOf(first, second), '', 0])
+  },
+)
 
 for (const runbook of [access, all])
   test(
@@ -184,27 +192,31 @@ test(
   },
 )
 
-test('the old password of root is reported until --revoke-unlisted has asked, and discarded it', async () => {
-  const { w, passwords, failures } = await site()
-  assert.equal(await failures(), '')
-  for (const name of ['root', 'reports']) passwords.set(name, 'known')
-  assert.match(
-    await failures(),
-    /A password may give full access as root.*unmanagedUsers.*--revoke-unlisted/s,
-  )
-  await assert.rejects(w.run(all, ['--yes']), { exit: 5, message: /full access as root/ })
+test(
+  'the old password of root is reported until --revoke-unlisted has asked, and discarded it',
+  slowTest(),
+  async () => {
+    const { w, passwords, failures } = await site()
+    assert.equal(await failures(), '')
+    for (const name of ['root', 'reports']) passwords.set(name, 'known')
+    assert.match(
+      await failures(),
+      /A password may give full access as root.*unmanagedUsers.*--revoke-unlisted/s,
+    )
+    await assert.rejects(w.run(all, ['--yes']), { exit: 5, message: /full access as root/ })
 
-  w.demo.unmanagedUsers = ['root', 'legacy']
-  w.asked.length = 0
-  await w.run(access, ['--revoke-unlisted'])
-  assert.deepEqual([passwords.get('root'), await failures()], ['known', ''])
+    w.demo.unmanagedUsers = ['root', 'legacy']
+    w.asked.length = 0
+    await w.run(access, ['--revoke-unlisted'])
+    assert.deepEqual([passwords.get('root'), await failures()], ['known', ''])
 
-  w.demo.unmanagedUsers = []
-  await w.run(access, ['--revoke-unlisted'])
-  assert.deepEqual(
-    w.asked,
-    ['reports', 'root'].map(name => `All clients reconnect once. Take this access away from ${name}?`),
-  )
-  assert.ok(![...passwords.values()].includes('known'))
-  assert.deepEqual([await failures(), await w.run(access, ['--revoke-unlisted'])], ['', 0])
-})
+    w.demo.unmanagedUsers = []
+    await w.run(access, ['--revoke-unlisted'])
+    assert.deepEqual(
+      w.asked,
+      ['reports', 'root'].map(name => `All clients reconnect once. Take this access away from ${name}?`),
+    )
+    assert.ok(![...passwords.values()].includes('known'))
+    assert.deepEqual([await failures(), await w.run(access, ['--revoke-unlisted'])], ['', 0])
+  },
+)

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { lostHistory } from '../../../../runbooks/etcd/cluster/compaction.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { beforeMove } from '../16-move-fixture.ts'
 import { DEBIAN, discovery, type Setup, unmanaged, withVariables } from './fixture.ts'
 
@@ -48,7 +49,7 @@ test('--from writes no inventory if it cannot look for Kubernetes', async () => 
 
 const HISTORY = /discards? the old values of all keys, except those of the last 1h/
 
-test('the question and the dry run of an adoption name the history that goes', async () => {
+test('the question and the dry run of an adoption name the history that goes', slowTest(), async () => {
   for (const [setup, isLost] of [
     [DEBIAN, true],
     [retention('72h'), true],

@@ -6,6 +6,7 @@ import { environmentOf } from '../../../../runbooks/etcd/backup/restic/credentia
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
 import { ROOT } from '../../../lab/paths.ts'
 import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { modeOf } from '../../simulation/temporary-folder.ts'
 import {
   files,
@@ -140,7 +141,7 @@ test('an existing inventory refuses each option that it would ignore', async () 
 
 test(
   'on a terminal, the answers complete the inventory, and a bad answer is asked again',
-  needs('script', 'ssh'),
+  slowTest(needs('script', 'ssh')),
   async () => {
     const answers: [string, string][] = [
       ['User for ssh', 'ops'],

@@ -4,6 +4,7 @@ import { existsSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { files, init, inventory, NEW, output, sftp, text, useEmptyDirectories, write } from './fixture.ts'
 
@@ -39,7 +40,7 @@ test('--new-repository creates only the missing secrets, and a second run create
 
 test(
   'a repository that restic finds gets no password, even with --new-repository',
-  needs('restic'),
+  slowTest(needs('restic')),
   async () => {
     const repository = join(temporaryFolder(), 'etcd')
     await init(`${NEW} --backups ${repository}`)

@@ -46,7 +46,7 @@ describe('A delivery', () => {
     assert.deepEqual(await s.findings(), [])
   })
 
-  test('follows a due renewal without a question, and does not restart Patroni', async () => {
+  test('follows a due renewal without a question, and does not restart Patroni', slowTest(), async () => {
     const s = await siteAt()
     const old = s.textOn('app1', CERTIFICATE)
     s.skipDays(300)

@@ -84,18 +84,22 @@ test('04-cluster in a clone without pki/ keeps allowed-cn for a former client CA
   assert.equal(guarded(), 3)
 })
 
-test('allowed-cn stays when that CA moves to pki/, and when only the client CA is rotated there', async () => {
-  const { w, old, guarded } = await moved()
-  for (const kind of ['client', 'peer']) {
-    cpSync(old.files.certificate, join(w.demo.pki.directory, `${kind}-ca.crt`))
-    cpSync(old.files.key, join(w.demo.pki.directory, `${kind}-ca.key`))
-  }
-  Object.assign(w.demo.pki, { clientCa: undefined, peerCa: undefined, leafDays: 365 })
-  assert.equal(await w.run(all), 0)
-  await w.run(rotate, ['--ca', 'client', '--finish', '--clients-updated'])
-  await w.run(all)
-  assert.equal(guarded(), 3)
-})
+test(
+  'allowed-cn stays when that CA moves to pki/, and when only the client CA is rotated there',
+  slowTest(),
+  async () => {
+    const { w, old, guarded } = await moved()
+    for (const kind of ['client', 'peer']) {
+      cpSync(old.files.certificate, join(w.demo.pki.directory, `${kind}-ca.crt`))
+      cpSync(old.files.key, join(w.demo.pki.directory, `${kind}-ca.key`))
+    }
+    Object.assign(w.demo.pki, { clientCa: undefined, peerCa: undefined, leafDays: 365 })
+    assert.equal(await w.run(all), 0)
+    await w.run(rotate, ['--ca', 'client', '--finish', '--clients-updated'])
+    await w.run(all)
+    assert.equal(guarded(), 3)
+  },
+)
 
 test('one CA for both ports is a warning without authentication, and urgent with it', async () => {
   const w = await adopted()

@@ -22,6 +22,7 @@ import { binary, copyService, copyState } from '../../../../../runbooks/etcd/inv
 import { adviceText } from '../../../simulation/advice.ts'
 import { asked } from '../../../simulation/fake-members.ts'
 import { simulate } from '../../../simulation/simulation.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { CHAIN, PLAINTEXT, withConfig } from '../../../simulation/started.ts'
 import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 import { demo, statusWith } from '../../health/status/fixture.ts'
@@ -72,17 +73,22 @@ test('a missing restic and a silent server are explained', async () => {
   )
 })
 
-test('a private CA and a lock are named as causes, also if restic retries until its timeout', async () => {
-  for (const [script, next, timeout = 60] of [
-    ['echo x509: certificate signed by unknown authority >&2; exit 1', /Trust a private CA/],
-    ['echo x509: certificate signed by unknown authority >&2; sleep 99', /Trust a private CA/, 3],
-    ['echo x509: certificate has expired or is not yet valid >&2; exit 1', /server's certificate/],
-    ['echo repository is already locked >&2; exit 1', /Remove a lock/],
-  ] as const)
-    await assert.rejects(restic(fake(script), ['init'], { timeout, onTimeout: '' }), ({ details }: Problem) =>
-      next.test(adviceText(details.next)),
-    )
-})
+test(
+  'a private CA and a lock are named as causes, also if restic retries until its timeout',
+  slowTest(),
+  async () => {
+    for (const [script, next, timeout = 60] of [
+      ['echo x509: certificate signed by unknown authority >&2; exit 1', /Trust a private CA/],
+      ['echo x509: certificate signed by unknown authority >&2; sleep 99', /Trust a private CA/, 3],
+      ['echo x509: certificate has expired or is not yet valid >&2; exit 1', /server's certificate/],
+      ['echo repository is already locked >&2; exit 1', /Remove a lock/],
+    ] as const)
+      await assert.rejects(
+        restic(fake(script), ['init'], { timeout, onTimeout: '' }),
+        ({ details }: Problem) => next.test(adviceText(details.next)),
+      )
+  },
+)
 
 test('restic runs with little memory', async () => {
   assert.equal(await restic(fake('echo $GOGC'), ['cat'], { timeout: 60, onTimeout: '' }), '20\n')

@@ -9,6 +9,7 @@ import { metricsPortWithoutFirewall } from '../../../../../runbooks/etcd/network
 import { adviceText } from '../../../simulation/advice.ts'
 import { planOf } from '../../../simulation/plan.ts'
 import type { More } from '../../../simulation/simulation.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { type Answers, inventory, simulateServices } from '../fixture.ts'
 
 const guarded = (tool: string, more = '') => inventory(`hostsFile: false\n    firewall: ${tool}\n    ${more}`)
@@ -139,33 +140,37 @@ test('a failed login rolls back immediately, and a lost connection leaves the ro
   )
 })
 
-test('members must reach both ports with new connections, and load balancers the client port', async () => {
-  const sockets = [2379, 2380, 2381].map(
-    port => `LISTEN 0 9 10.0.0.11:${port} *:* users:(("etcd",pid=7,fd=3))`,
-  )
-  const needed = ['etcd2 2380', 'etcd3 2380', 'etcd2 2379', 'etcd3 2379', 'lb1 2379', 'lb2 2379']
-  /** `before` and `after` are the connections that work before and after the rules are loaded. */
-  const runWith = (before: string[], after: string[]) => {
-    const connects = needed.map(path => [
-      path.replace(' ', " output timeout 5 bash -c ': </dev/tcp/10.0.0.11/"),
-      () => ((w.hostsThatRan('sh').length ? after : before).includes(path) ? '' : undefined),
-    ])
-    const w = running({ 'etcd1 output ss': sockets.join('\n'), ...Object.fromEntries(connects) })
-    return w.run(preflight, ETCD1).then(() => JSON.stringify(w.events))
-  }
-  assert.doesNotMatch(await runWith([], needed), /cannot connect/)
-  for (const blocked of needed) {
-    const others = needed.filter(path => path !== blocked)
-    const fault = new RegExp(blocked.replace(' ', ' cannot connect to etcd1 .* port '))
-    const isRolledBack = ({ details }: Problem) => fault.test(details.output!)
-    await assert.rejects(runWith(needed, others), isRolledBack)
-    // A load balancer that was already cut off is only named, so it blocks no repair.
-    if (blocked.startsWith('lb')) assert.match(await runWith(others, others), fault)
-    else await assert.rejects(runWith(others, others), isRolledBack)
-  }
-  // lb2 was already cut off, and the new rules also block lb1.
-  await assert.rejects(runWith(needed.slice(0, 5), needed.slice(0, 4)), /did not accept the change/)
-})
+test(
+  'members must reach both ports with new connections, and load balancers the client port',
+  slowTest(),
+  async () => {
+    const sockets = [2379, 2380, 2381].map(
+      port => `LISTEN 0 9 10.0.0.11:${port} *:* users:(("etcd",pid=7,fd=3))`,
+    )
+    const needed = ['etcd2 2380', 'etcd3 2380', 'etcd2 2379', 'etcd3 2379', 'lb1 2379', 'lb2 2379']
+    /** `before` and `after` are the connections that work before and after the rules are loaded. */
+    const runWith = (before: string[], after: string[]) => {
+      const connects = needed.map(path => [
+        path.replace(' ', " output timeout 5 bash -c ': </dev/tcp/10.0.0.11/"),
+        () => ((w.hostsThatRan('sh').length ? after : before).includes(path) ? '' : undefined),
+      ])
+      const w = running({ 'etcd1 output ss': sockets.join('\n'), ...Object.fromEntries(connects) })
+      return w.run(preflight, ETCD1).then(() => JSON.stringify(w.events))
+    }
+    assert.doesNotMatch(await runWith([], needed), /cannot connect/)
+    for (const blocked of needed) {
+      const others = needed.filter(path => path !== blocked)
+      const fault = new RegExp(blocked.replace(' ', ' cannot connect to etcd1 .* port '))
+      const isRolledBack = ({ details }: Problem) => fault.test(details.output!)
+      await assert.rejects(runWith(needed, others), isRolledBack)
+      // A load balancer that was already cut off is only named, so it blocks no repair.
+      if (blocked.startsWith('lb')) assert.match(await runWith(others, others), fault)
+      else await assert.rejects(runWith(others, others), isRolledBack)
+    }
+    // lb2 was already cut off, and the new rules also block lb1.
+    await assert.rejects(runWith(needed.slice(0, 5), needed.slice(0, 4)), /did not accept the change/)
+  },
+)
 
 test('the rules of a load balancer change, although the members could not connect to it before', async () => {
   const w = running({ 'lb1 output ss': 'LISTEN 0 9 *:2379 *:* users:(("haproxy",pid=7,fd=3))' })

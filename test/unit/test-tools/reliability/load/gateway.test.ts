@@ -3,6 +3,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { gateway, NotDone } from '../../../../reliability/load/gateway.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 
 /** Sends a request to a temporary server with this handler. */
 const asking = async <T>(answer: RequestListener, ask: (endpoint: string) => Promise<T>): Promise<T> => {
@@ -75,7 +76,7 @@ test('a stream gives each line as it comes', async () => {
   assert.deepEqual(lines, [{ result: 1 }, { result: 2 }])
 })
 
-test('a line of 32 MB costs a stream about as much CPU time as a plain response', async () => {
+test('a line of 32 MB costs a stream about as much CPU time as a plain response', slowTest(), async () => {
   const line = `${JSON.stringify({ value: 'x'.repeat(32_000_000) })}\n`
   const cpuTime = async (options: { onLine?: () => void }) => {
     const before = process.cpuUsage()
