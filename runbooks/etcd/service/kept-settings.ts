@@ -15,6 +15,7 @@ import {
 } from '../config/etcd-yaml.ts'
 import { flagsOf } from '../config/formats.ts'
 import { STYLES } from '../config/styles.ts'
+import { peerCaFile } from '../inventory/paths.ts'
 import { decisionOn, METRICS } from '../inventory/protections.ts'
 import { isExternalCa } from '../pki/ca.ts'
 import { managedCas } from '../pki/ca-lifecycle.ts'
@@ -67,22 +68,23 @@ function peerNames(member: Member, now: Flags, wanted: Flags): Protective[] {
 /**
  * While a CA of clients leaves the peer port, the inventory has no name for the peers, but the members still need one.
  * A member that joins gets the names of the serving members. Each other member keeps its names during a rotation,
- * or if it starts with that CA.
+ * or while it trusts that CA.
  */
 function peerNamesInUse(member: Member): Settings {
-  const { cluster } = member
+  const { cluster, settings } = member
   const settingsOf = (members: Member[]) => members.map(managedSettings).filter(flags => flags !== undefined)
-  const all = settingsOf(cluster.members)
-  if (!all.some(hasAllowedPeerNames) || hasAllowedPeerNames(wantedFlags(member))) return {}
+  const isInUse = cluster.members.some(other => hasAllowedPeerNames(other.settings))
+  if (!isInUse || hasAllowedPeerNames(wantedFlags(member))) return {}
   const getsNewData = !member.hasData || member.operationMarker !== undefined
   const peers = settingsOf(serving(cluster).filter(other => other !== member && !isOutsider(other)))
   if (getsNewData && peers.length) return peerNamesOf(member, peers)
   // A restore also works if the CA in the PKI directory is missing or damaged.
   const mayRotate = !isExternalCa(cluster, 'peer') && attempt(() => managedCas(cluster, 'peer').length) !== 1
-  if (!cluster.pki.guardPeers || !(mayRotate || cluster.withSharedCa.includes(member))) return {}
-  const own = managedSettings(member)
+  const sharesCa = cluster.withSharedCa.includes(member) && !member.wouldChange(`file ${peerCaFile}`)
+  if (!cluster.pki.guardPeers || !(mayRotate || sharesCa)) return {}
+  const own = sharesCa && hasAllowedPeerNames(settings) ? settings : managedSettings(member)
   // A restore has no serving member, and a member may have lost its settings.
-  return peerNamesOf(member, own ? [own] : all)
+  return peerNamesOf(member, own ? [own] : settingsOf(cluster.members))
 }
 
 /** An invalid value may be the reason why a member is stopped. etcd refuses cipher suites together with TLS 1.3. */

@@ -125,6 +125,13 @@ for (const { stopped, words } of [
     },
   )
 
+test('an upgrade keeps that name while the members trust a CA that has left the inventory', async () => {
+  const { site, run, required } = await leavingSharedCa()
+  site.settings['etcd.version'] = '3.6.17'
+  await run('10-upgrade')
+  assert.deepEqual(required(), GUARDED)
+})
+
 test('after a rotation, 04-cluster starts a member that has lost its settings', slowTest(), async () => {
   const { world, run, required } = await sharingCa()
   await run('12-rotate-certificates', '--ca', 'peer')
