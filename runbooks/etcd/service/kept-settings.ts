@@ -17,6 +17,7 @@ import { flagsOf } from '../config/formats.ts'
 import { STYLES } from '../config/styles.ts'
 import { peerCaFile } from '../inventory/paths.ts'
 import { decisionOn, METRICS } from '../inventory/protections.ts'
+import { requireAllowedCn } from '../pki/allowed-peer-names.ts'
 import { isExternalCa } from '../pki/ca.ts'
 import { managedCas } from '../pki/ca-lifecycle.ts'
 
@@ -118,14 +119,22 @@ export const protectionsInSettings = (member: Member): Loss[] =>
   protectiveSettings(member).map(({ item }) => protection(item))
 
 /** The settings that override `etcd.config` on this member. */
-export const keptSettings = (member: Member): Settings =>
-  Object.assign(
+export function keptSettings(member: Member): Settings {
+  const names = peerNamesInUse(member)
+  if (Object.keys(names).length)
+    requireAllowedCn(
+      member.cluster,
+      `${member.name} needs that setting until it no longer trusts a CA of clients`,
+      'set etcd.style: flags. Change the style after the old CA has left the members',
+    )
+  return Object.assign(
     {},
     ...protectiveSettings(member)
       .filter(({ item }) => decisionOn(member.cluster, item) !== 'ended')
       .map(({ config }) => config),
-    peerNamesInUse(member),
+    names,
   )
+}
 
 /** The history that new settings may discard. A shorter retention in a managed file is a protection instead. */
 export function lostHistoryOn(member: Member, wanted: Flags): Loss[] {

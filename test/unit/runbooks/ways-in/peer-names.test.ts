@@ -132,6 +132,18 @@ test('an upgrade keeps that name while the members trust a CA that has left the 
   assert.deepEqual(required(), GUARDED)
 })
 
+test('that name does not move to a file that an old etcd ignores', slowTest(), async () => {
+  const { site, run, required } = await leavingSharedCa({ 'etcd.style': 'flags', 'etcd.version': '3.5.14' })
+  site.settings['etcd.style'] = 'file'
+  await assert.rejects(run('04-cluster'), { exit: 2, message: /cannot read peer-cert-allowed-cn/ })
+
+  site.settings['etcd.style'] = 'flags'
+  await run('all')
+  site.settings['etcd.style'] = 'file'
+  await run('all')
+  assert.deepEqual(required(), OPEN)
+})
+
 test('after a rotation, 04-cluster starts a member that has lost its settings', slowTest(), async () => {
   const { world, run, required } = await sharingCa()
   await run('12-rotate-certificates', '--ca', 'peer')
@@ -152,22 +164,26 @@ test('a restore does not copy a name that only one member requires', slowTest(),
   assert.equal(required()[2], undefined)
 })
 
-test(
-  'a restore keeps the names if a stopped member cannot read its record of certificates',
-  slowTest(),
-  async () => {
-    const { world, run, required } = await sharingCa()
-    await world.backUp()
-    for (const last of [11, 12, 13]) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
-    world.w.forge((host, query, honest) =>
-      host.name === 'etcd3' && query === `text ${certificateRecord.member}`
-        ? readError(host, query, `cat: ${certificateRecord.member}: Input/output error`)
-        : honest,
-    )
-    await run('09-restore', ...RESTORE)
-    assert.deepEqual(required(), GUARDED)
-  },
-)
+for (const { stopped, error } of [
+  { stopped: [11, 12, 13], error: `cat: ${certificateRecord.member}: Input/output error` },
+  { stopped: [], error: 'did not finish within 30 s' },
+])
+  test(
+    `a restore keeps the names if a member cannot read its record of certificates: ${error}`,
+    slowTest(),
+    async () => {
+      const { world, run, required } = await sharingCa()
+      await world.backUp()
+      for (const last of stopped) world.w.machines.get(`10.0.0.${last}:22`)!.runs = false
+      world.w.forge((host, query, honest) =>
+        host.name === 'etcd3' && query === `text ${certificateRecord.member}`
+          ? readError(host, query, error)
+          : honest,
+      )
+      await run('09-restore', ...RESTORE)
+      assert.deepEqual(required(), GUARDED)
+    },
+  )
 
 test('a replaced member requires no name that the other members do not require', async () => {
   const { site, run, startRotation, required } = await sharingCa({ 'pki.guardPeers': false })
