@@ -105,12 +105,15 @@ teardown_file() {
 }
 
 @test "A3: etcdctl works without options in a login shell, and explicit options override the defaults" {
+  # From 3.6 on, etcdctl has only API v3, and warns about the variable.
+  run -0 on etcd2 sh -lc 'etcd --version'
+  if [[ $output =~ Version:\ 3\.[45]\. ]]; then api=3; else api=; fi
   for shell in bash sh; do
     run -0 on etcd2 "$shell" -lc 'etcdctl member list'
     [ "$(grep -c ', started, ' <<<"$output")" = 3 ]
     run ! on etcd2 "$shell" -lc 'etcdctl --endpoints=http://127.0.0.1:1 --command-timeout=1s endpoint health'
     [[ $output == *'http://127.0.0.1:1 is unhealthy'* ]]
-    [ "$(on etcd2 "$shell" -lc 'echo $ETCDCTL_API')" = 3 ]
+    [ "$(on etcd2 "$shell" -lc 'echo $ETCDCTL_API')" = "$api" ]
   done
 }
 
