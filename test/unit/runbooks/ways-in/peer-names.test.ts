@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { MANAGED } from '../../../../lib/resources/files.ts'
 import { readError } from '../../../../lib/ssh/read-error.ts'
 import { certificateRecord, configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { CA_KINDS } from '../../../../runbooks/etcd/pki/ca.ts'
@@ -129,6 +130,16 @@ test('an upgrade keeps that name while the members trust a CA that has left the 
   const { site, run, required } = await leavingSharedCa()
   site.settings['etcd.version'] = '3.6.17'
   await run('10-upgrade')
+  assert.deepEqual(required(), GUARDED)
+})
+
+test('--adopt keeps that name from settings that the runbooks have not written', slowTest(), async () => {
+  const { world, run, required } = await leavingSharedCa()
+  for (const last of [11, 12, 13]) {
+    const file = world.w.machines.get(`10.0.0.${last}:22`)!.files.get(configFile)!
+    file.text = file.text!.replace(MANAGED, '')
+  }
+  await run('04-cluster', '--adopt')
   assert.deepEqual(required(), GUARDED)
 })
 
