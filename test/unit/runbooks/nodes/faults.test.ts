@@ -28,6 +28,7 @@ import {
 
 const ONE_YEAR = { 'pki.leafDays': 365 }
 const CERTIFICATE = '/etc/billing/etcd/billing.crt'
+const KEY = '/etc/billing/etcd/billing.key'
 const ENVIRONMENT = '/etc/billing/etcd/etcdctl.env'
 const hasCertificate = (s: Site, name: NodeName) =>
   s.textOn(name, CERTIFICATE) === s.inFolder('billing', 'billing.crt')
@@ -202,6 +203,15 @@ test('A vip-manager of an unknown type is reported', async () => {
   const s = await siteAt()
   edit(s.on('pg2'), VIP_FILE, text => text.replace('etcd3', 'etcd4'))
   assert.match((await s.findings()).join(), /node-undeliverable: .*pg2.*unknown dcs-type/)
+})
+
+test('a node gets no key below a directory of another user than its client', async () => {
+  const s = await siteAt()
+  const before = s.textOn('app1', KEY)
+  put(s.on('app1'), '/etc/billing', ['0755', 'deploy', 'deploy'], { type: 'directory' })
+  const { text } = await s.fails(`${ACCESS} --revoke billing --now`)
+  assert.match(text, /deploy could read \S+\/billing\.key on \S+, but the client runs as billing/)
+  assert.equal(s.textOn('app1', KEY), before)
 })
 
 describe('Next to a playbook,', () => {

@@ -4,6 +4,7 @@ import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { BILLING } from '../../../reliability/features/features.ts'
 import type { Settings } from '../../../reliability/features/world.ts'
+import type { Machine } from '../../simulation/machine.ts'
 import { UNITS } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
 import { ACCESS, ADDRESSES, type NodeName, type Site } from './fixture.ts'
@@ -18,11 +19,12 @@ export const billingOn = (...nodes: NodeName[]) => ({
 })
 export const ONLY_PG1 = { 'access.pg': { patroni: '/service/', nodes: [ADDRESSES.pg1] } }
 
-export const isRevoked = ({ w }: Site, pem = '') =>
-  [...w.machines.values()].some(({ files }) => {
-    const crl = files.get(revokedFile)?.text
-    return crl && decodeCrl(Buffer.from(crl, 'latin1')).includes(inspectCertificate(pem)?.serial ?? '')
-  })
+export const isRevokedOn = ({ files }: Machine, pem = ''): boolean => {
+  const crl = files.get(revokedFile)?.text
+  return !!crl && decodeCrl(Buffer.from(crl, 'latin1')).includes(inspectCertificate(pem)?.serial ?? '')
+}
+
+export const isRevoked = ({ w }: Site, pem = '') => [...w.machines.values()].some(m => isRevokedOn(m, pem))
 
 export const acceptsLogin = ({ users }: Site, settings = '') => {
   const { username, password } = Object(parseYaml(settings)!['etcd3'])

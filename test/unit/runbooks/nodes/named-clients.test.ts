@@ -8,7 +8,15 @@ import { PATRONI_FILE } from '../../simulation/patroni.ts'
 import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { ACCESS, assertUnharmed, type Site, siteAt } from './fixture.ts'
-import { acceptsLogin, CERTIFICATE, isRevoked, lockedOut, NAME, PG_CERTIFICATE } from './logins.ts'
+import {
+  acceptsLogin,
+  CERTIFICATE,
+  isRevoked,
+  isRevokedOn,
+  lockedOut,
+  NAME,
+  PG_CERTIFICATE,
+} from './logins.ts'
 
 // --revoke, --new-password and --handed-out.
 
@@ -160,6 +168,12 @@ test('--revoke works without a member, and the next run reaches that member', as
   assert.match((await s.fails(`${ACCESS} --revoke billing`)).text, /--limit etcd1,etcd2/)
   await s.run(`${ACCESS} --revoke billing --limit etcd1,etcd2`)
   assert.deepEqual([isRevoked(s, old), lockedOut(s)], [true, []])
+
+  const etcd3 = s.w.machines.get('10.0.0.13:22')!
+  assert.ok(!isRevokedOn(etcd3, old))
+  s.w.switchOn('10.0.0.13:22')
+  await s.run(ACCESS)
+  assert.deepEqual([isRevokedOn(etcd3, old), lockedOut(s)], [true, []])
 })
 
 test('--new-password all keeps the folder of a client whose node cannot take it, and names that client for the next run', async () => {
