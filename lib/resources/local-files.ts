@@ -22,12 +22,16 @@ export const unreadable = (error: unknown, path: string, details: Details): Prob
 }
 
 /** Whether only the owner can access a file or directory. */
-export const isPrivate = (path: string): boolean => (statSync(path).mode & 0o077) === 0
+export const isPrivate = ({ mode }: { mode: number }): boolean => (mode & 0o077) === 0
 
 /** @throws Problem exit 2 if other users can read this secret file */
-export const requirePrivate = (path: string, because: string): void => {
-  if (isPrivate(path)) return
-  const mode = (statSync(path).mode & 0o777).toString(8).padStart(4, '0')
+export const requirePrivate = (
+  path: string,
+  because: string,
+  status: { mode: number } = statSync(path),
+): void => {
+  if (isPrivate(status)) return
+  const mode = (status.mode & 0o777).toString(8).padStart(4, '0')
   throw usage(`${path} can be read by others (mode ${mode})`, {
     because,
     next: [
@@ -46,14 +50,8 @@ export const textOf = (path: string): string | undefined =>
 export const backupPath = (path: string): string =>
   `${path}.before-${new Date().toISOString().replace(/[-:.]/g, '')}`
 
-let syncs = 0
-
-/** Rises with each durable change of a local file. A cache of such files has it in its key. */
-export const localWrites = (): number => syncs
-
 /** Calls fsync(2) on a file or directory. */
 export const sync = (path: string): void => {
-  syncs++
   const handle = openSync(path, 'r')
   try {
     fsyncSync(handle)

@@ -1,7 +1,7 @@
 import { hostname, userInfo } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../errors/exit-codes.ts'
-import { NO_CHANGE, Problem } from '../errors/problem.ts'
+import { NO_CHANGE, Problem, unreachable } from '../errors/problem.ts'
 import type { Connection } from '../ssh/connection.ts'
 import { oneLine } from '../util/text.ts'
 
@@ -96,6 +96,14 @@ export const clusterLock = (activity: string, timeouts: Timeouts, onWait: (messa
     },
     /** Call this when a session has ended, so that `take` locks its machine again. */
     forget: (connection: Connection): void => void held.delete(connection),
+    /** Why this run does not have the lock of its cluster. Undefined if it has. */
+    obstacle: (): Problem | undefined => {
+      if (conflict || held.size) return conflict
+      return unreachable('No host can be reached, so this run has no lock', {
+        because: "only a run with the lock may change the cluster's files on this machine",
+        next: 'make one host reachable, then run the same command again',
+      })
+    },
     /** Call this before each change. Other operators see the step. @throws Problem exit 4 without the locks */
     require: (step: string): void => {
       if (conflict) throw conflict

@@ -1,6 +1,5 @@
-import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import { sync, textOf } from '../../../lib/resources/local-files.ts'
+import type { Store } from '../../../lib/store/store.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
@@ -13,6 +12,7 @@ import {
   revokedDirectory,
   revokedLocally,
 } from '../pki/local-record.ts'
+import { storeOf, type WithStore } from '../pki/store.ts'
 
 // The clients that the inventory lists under `access`.
 
@@ -25,6 +25,8 @@ export type ClientFolder = {
   ca: string
   certificate: string
   key: string
+  /** Has these files. */
+  store: Store
   /** The paths of its replaced folders, the oldest first. After a write, get the folders again. */
   previous: () => string[]
 }
@@ -65,7 +67,7 @@ export const clientFolders = (cluster: ClusterSpec): ClientFolder[] => {
   const directory = accessDirectory(cluster)
   let byOwner: Map<string, string[]> | undefined
   const previous = (user: string) => {
-    byOwner ??= Map.groupBy(foldersIn(directory).sort(), ownerOf)
+    byOwner ??= Map.groupBy(foldersIn(cluster, directory).sort(), ownerOf)
     return (byOwner.get(user) ?? []).flatMap(name => (name === user ? [] : join(directory, name)))
   }
   return Object.entries(cluster.access ?? {}).map(([user, access]) => {
@@ -78,6 +80,7 @@ export const clientFolders = (cluster: ClusterSpec): ClientFolder[] => {
       ca: join(path, 'ca.crt'),
       certificate: join(path, `${user}.crt`),
       key: join(path, `${user}.key`),
+      store: storeOf(cluster),
       previous: () => previous(user),
     }
   })
@@ -101,9 +104,10 @@ export const describeFolders = (folders: ClientFolder[]): string =>
 export const secondUser = (user: string): string => `${user}+next`
 
 /** Leaves out unfinished folders, whose names start with a dot. */
-const foldersIn = (directory: string): string[] =>
-  (existsSync(directory) ? readdirSync(directory, { withFileTypes: true }) : [])
-    .filter(entry => entry.isDirectory() && !entry.name.startsWith('.'))
+const foldersIn = (cluster: ClusterSpec, directory: string): string[] =>
+  storeOf(cluster)
+    .list(directory)
+    .filter(entry => entry.type === 'directory' && !entry.name.startsWith('.'))
     .map(entry => entry.name)
 
 /** A replaced folder also counts, because its certificate is still valid. */
@@ -114,16 +118,16 @@ export const versionsInUse = (folder: ClientFolder): string[] => {
   // Nodes show their own version.
   if (hasNodes(folder)) return [folder.path]
   const all = [...folder.previous(), folder.path]
-  const last = all.findLastIndex(path => existsSync(join(path, HANDED_OUT)))
+  const last = all.findLastIndex(path => folder.store.exists(join(path, HANDED_OUT)))
   return all.slice(Math.max(0, last))
 }
 
 /** Whether the operator has revoked the certificate that the folder has now. */
 export const hasRevokedCertificate = (
   cluster: ClusterSpec,
-  { certificate }: ClientFolder,
+  { certificate, store }: ClientFolder,
   revoked = revokedLocally(cluster),
-): boolean => revoked.includes(inspectCertificate(textOf(certificate) ?? '')?.serial ?? '')
+): boolean => revoked.includes(inspectCertificate(store.textOf(certificate) ?? '')?.serial ?? '')
 
 /** While this marker file exists, no node that fails keeps the client's old password valid. */
 export const passwordMarker = ({ path, user }: ClientFolder): string =>
@@ -139,7 +143,7 @@ export const recordedClients = (cluster: ClusterSpec) =>
 /** The record also has the clients whose folder was deleted or lost. */
 const unlistedOwners = (cluster: ClusterSpec, directory: string, isRetired: boolean): string[] => {
   const recorded = recordedClients(cluster).flatMap(one => (one.isRetired === isRetired ? one.name : []))
-  const all = new Set([...foldersIn(directory).map(ownerOf), ...recorded])
+  const all = new Set([...foldersIn(cluster, directory).map(ownerOf), ...recorded])
   return [...all].filter(name => !Object.hasOwn(cluster.access ?? {}, name))
 }
 
@@ -158,13 +162,10 @@ export const certificatesOf = (cluster: ClusterSpec, clients: string[]): Recorde
 }
 
 /** Marks the certificates of these clients as revoked, and moves their folders to pki/<cluster>/revoked. */
-export const moveToRevoked = (cluster: ClusterSpec, clients: string[]): void => {
+export const moveToRevoked = (cluster: WithStore, clients: string[]): void => {
   const [from, to] = [accessDirectory(cluster), revokedDirectory(cluster)]
   retire(cluster, certificatesOf(cluster, clients))
   const owners = new Set(clients)
-  for (const folder of foldersIn(from).filter(folder => owners.has(ownerOf(folder)))) {
-    mkdirSync(join(to, ownerOf(folder)), { recursive: true, mode: 0o700 })
-    renameSync(join(from, folder), join(to, ownerOf(folder), `${folder}.${Date.now()}`))
-    for (const directory of [from, to]) sync(directory)
-  }
+  for (const folder of foldersIn(cluster, from).filter(folder => owners.has(ownerOf(folder))))
+    cluster.store.move(join(from, folder), join(to, ownerOf(folder), `${folder}.${Date.now()}`))
 }

@@ -1,14 +1,12 @@
-import { chmodSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { failed, runbookCommand, usage } from '../../../lib/errors/problem.ts'
-import { backupPath, isPrivate, sync, textOf, writeOnce } from '../../../lib/resources/local-files.ts'
+import { backupPath, isPrivate } from '../../../lib/resources/local-files.ts'
 import { keepSessionsAlive } from '../../../lib/ssh/heartbeat.ts'
 import type { Loss } from '../../../lib/steps/losses.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { Secret } from '../../../lib/util/secret.ts'
-import { makeUntracked } from '../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { caExists, caPaths, hasProvidedCertificates, loadCa } from '../pki/ca.ts'
 import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
@@ -106,8 +104,8 @@ const textsOf = (cluster: ClusterSpec, folder: ClientFolder): Record<string, str
   }
 }
 
-const outdatedFile = ({ path }: ClientFolder, texts: Record<string, string>): string | undefined =>
-  Object.keys(texts).find(name => textOf(join(path, name)) !== texts[name])
+const outdatedFile = ({ path, store }: ClientFolder, texts: Record<string, string>): string | undefined =>
+  Object.keys(texts).find(name => store.textOf(join(path, name)) !== texts[name])
 
 /** Unlike `folderChange`, this ignores the certificate, so it needs no CA key. */
 export const hasOutdatedFile = (cluster: ClusterSpec, folder: ClientFolder): boolean =>
@@ -175,10 +173,11 @@ const folderChange = (
     ? providedPair(given)
     : issuedPair(cluster, 'client', specOf(cluster, folder.user), { revoked })
   const texts = textsOf(cluster, folder)
+  const installed = folder.store.textOf(folder.certificate)
   const write = (how: string, keep?: KeyPair) => {
     const work = async () => {
       const { certificate, key } = keep ?? (await source.make())
-      replaceFolder(folder.path, {
+      replaceFolder(folder, {
         ...texts,
         [folder.certificate]: certificate,
         [folder.key]: revealKey(key),
@@ -190,11 +189,11 @@ const folderChange = (
       how,
       work,
       planned: { ...texts, ...(!keep && newPair) },
-      losses: source.losses?.(textOf(folder.certificate)),
+      losses: source.losses?.(installed),
     }
   }
 
-  const reason = source.why(textOf(folder.certificate))
+  const reason = source.why(installed)
   if (reason) return write(reason)
   // The members record the new certificate. So a copy of pki/ with the old password is refused as old.
   if (texts.password && !passwordOf(folder)) return write('it gets a new password')
@@ -204,12 +203,13 @@ const folderChange = (
   const outdated = outdatedFile(folder, texts)
   if (outdated) return write(`${outdated} is out of date`, current)
   const paths = [folder.path, folder.key, ...Object.keys(texts).map(name => join(folder.path, name))]
-  if (!paths.every(isPrivate)) return write('other users can read its files', current)
+  if (!paths.every(path => isPrivate(folder.store.stat(path)!)))
+    return write('other users can read its files', current)
 }
 
 const readPair = (folder: ClientFolder): KeyPair | undefined => {
-  const certificate = readFileSync(folder.certificate, 'utf8')
-  const key = openKey(new Secret(readFileSync(folder.key)))
+  const certificate = String(folder.store.read(folder.certificate))
+  const key = openKey(new Secret(folder.store.read(folder.key)))
   return certificatesIn(certificate)[0]?.checkPrivateKey(key) ? { certificate, key } : undefined
 }
 
@@ -218,30 +218,31 @@ const UNREPORTED = '.unreported'
 
 /** The paths of the replaced folders with that marker file. The client probably has the first. */
 export const unreportedVersions = (folder: ClientFolder): string[] =>
-  folder.previous().filter(path => existsSync(join(path, UNREPORTED)))
+  folder.previous().filter(path => folder.store.exists(join(path, UNREPORTED)))
 
 /** Removes the marker files. */
 export const markReported = (folder: ClientFolder): void => {
-  for (const path of unreportedVersions(folder)) rmSync(join(path, UNREPORTED))
+  for (const path of unreportedVersions(folder)) folder.store.remove(join(path, UNREPORTED))
 }
 
 /** Swaps whole folders, so a certificate is never next to the wrong key. After a kill, the next run creates a missing folder. */
-const replaceFolder = (folder: string, files: Record<string, string | Buffer>): void => {
-  const parent = dirname(folder)
-  const staged = join(parent, `.${basename(folder)}.part`)
+const replaceFolder = (
+  { path: folder, store }: ClientFolder,
+  files: Record<string, string | Buffer>,
+): void => {
+  const staged = join(dirname(folder), `.${basename(folder)}.part`)
   try {
-    rmSync(staged, { recursive: true, force: true })
-    makeUntracked(staged)
-    chmodSync(staged, 0o700)
+    store.remove(staged)
+    store.makeUntracked(staged)
+    store.makePrivate(staged)
     for (const [path, content] of Object.entries(files))
-      writeOnce(join(staged, basename(path)), content, 0o600)
-    if (existsSync(folder)) {
-      chmodSync(folder, 0o700)
-      writeOnce(join(folder, UNREPORTED), '', 0o600)
-      renameSync(folder, backupPath(folder))
+      store.writeOnce(join(staged, basename(path)), content)
+    if (store.exists(folder)) {
+      store.makePrivate(folder)
+      store.writeOnce(join(folder, UNREPORTED), '')
+      store.move(folder, backupPath(folder))
     }
-    renameSync(staged, folder)
-    sync(parent)
+    store.move(staged, folder)
   } catch (error) {
     throw failed(`${folder} cannot be written`, {
       because: (error as Error).message,

@@ -1,9 +1,7 @@
 import { createHmac, randomBytes } from 'node:crypto'
-import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed, refused } from '../../../lib/errors/problem.ts'
 import { sha256 } from '../../../lib/resources/files.ts'
-import { textOf } from '../../../lib/resources/local-files.ts'
 import { disableSudoLog } from '../../../lib/ssh/sudo.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { inParts } from '../../../lib/steps/parts.ts'
@@ -21,12 +19,12 @@ export const newPassword = (): Secret => new Secret(randomBytes(24).toString('he
 
 /** A killed run can leave only the previous folder. */
 export const passwordFile = (folder: ClientFolder): string =>
-  join((!existsSync(folder.path) && folder.previous().at(-1)) || folder.path, 'password')
+  join((!folder.store.exists(folder.path) && folder.previous().at(-1)) || folder.path, 'password')
 
 /** Undefined if the client has no password yet. @throws Problem exit 5 if the password has whitespace */
 export const passwordOf = (folder: ClientFolder): Secret | undefined => {
   const file = passwordFile(folder)
-  const password = existsSync(file) && decodeText(readFileSync(file), file).trim()
+  const password = folder.store.exists(file) && decodeText(folder.store.read(file), file).trim()
   if (!password) return
   if (!/\s/.test(password)) return new Secret(password)
   throw refused(`The password in ${file} has a space or a line break`, {
@@ -64,8 +62,8 @@ export const resetPassword = (folder: ClientFolder): Script => sh`
   etcdctl user grant-role ${folder.user} ${roleOf(folder.user, folder.access)}`
 
 /** Stands for a password in the member's record of logins. Without the client's private key, no guess can be tested against it. */
-const proofOf = ({ user, key }: ClientFolder, password?: Secret): string | undefined => {
-  const privateKey = attempt(() => readFileSync(key))
+const proofOf = ({ user, key, store }: ClientFolder, password?: Secret): string | undefined => {
+  const privateKey = attempt(() => store.read(key))
   if (!password || !privateKey?.includes('PRIVATE KEY-----')) return
   return createHmac('sha256', privateKey).update(`${user}\n`).update(bytesOf(password)).digest('hex')
 }
@@ -136,14 +134,18 @@ export const withUnknownPassword = async (member: Host, names: string[]): Promis
 
 /** Whether the folder has had another password. That password may be known to a former operator. */
 export const hasChangedPassword = (folder: ClientFolder): boolean => {
-  const texts = [...folder.previous(), folder.path].map(path => textOf(join(path, 'password'))?.trim())
+  const texts = [...folder.previous(), folder.path].map(path =>
+    folder.store.textOf(join(path, 'password'))?.trim(),
+  )
   return texts.length > 1 && texts.some(text => text !== texts.at(-1))
 }
 
 /** The last password of a client that now logs in with its certificate. */
 export const formerPassword = (folder: ClientFolder): Secret | undefined => {
   if (usesGateway(folder.access)) return
-  const path = [...folder.previous(), folder.path].findLast(path => existsSync(join(path, 'password')))
+  const path = [...folder.previous(), folder.path].findLast(path =>
+    folder.store.exists(join(path, 'password')),
+  )
   return path === undefined ? undefined : passwordOf({ ...folder, path })
 }
 

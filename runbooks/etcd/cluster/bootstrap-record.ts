@@ -1,21 +1,21 @@
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed } from '../../../lib/errors/problem.ts'
 import { replaceFile } from '../../../lib/resources/local-files.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
-import type { ClusterSpec } from '../inventory/cluster.ts'
+import type { WithStore } from '../pki/store.ts'
 
 /** A marker file next to the fetched backups, and next to the CAs, which operators share. It survives the loss of all hosts. */
 const RECORD = 'bootstrapped'
 
 /** Records on this machine that the cluster exists. @throws Problem exit 1 */
-export const recordBootstrap = ({ name, backup, pki }: ClusterSpec): void => {
+export const recordBootstrap = ({ name, backup, pki, store }: WithStore): void => {
   const text = `The cluster ${name} was bootstrapped. This file stops an empty cluster from replacing it.\n`
   try {
     makeUntracked(backup.fetchTo)
     replaceFile(join(backup.fetchTo, RECORD), text, 0o600)
-    if (existsSync(pki.directory)) replaceFile(join(pki.directory, RECORD), text, 0o600)
+    if (store.exists(pki.directory)) store.write(join(pki.directory, RECORD), text)
   } catch (error) {
     throw failed(`Cannot record on this machine that the cluster ${name} exists`, {
       because: (error as Error).message,
@@ -26,9 +26,9 @@ export const recordBootstrap = ({ name, backup, pki }: ClusterSpec): void => {
 }
 
 /** The evidence on this machine that the cluster has existed. */
-export const localTrace = ({ name, backup, pki }: ClusterSpec): string | undefined => {
+export const localTrace = ({ name, backup, pki, store }: WithStore): string | undefined => {
   const files = attempt(() => readdirSync(backup.fetchTo)) ?? []
   const file = files.find(file => file === RECORD || (file.startsWith(`${name}-`) && file.endsWith('.db')))
   const path = file ? join(backup.fetchTo, file) : join(pki.directory, RECORD)
-  return existsSync(path) ? `this machine has ${path}` : undefined
+  return store.exists(path) ? `this machine has ${path}` : undefined
 }

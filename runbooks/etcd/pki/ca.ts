@@ -1,8 +1,8 @@
 import type { KeyObject, X509Certificate } from 'node:crypto'
-import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type Advice, runbookCommand, usage } from '../../../lib/errors/problem.ts'
-import { requirePrivate, textOf, unreadable } from '../../../lib/resources/local-files.ts'
+import { requirePrivate, unreadable } from '../../../lib/resources/local-files.ts'
+import type { Store } from '../../../lib/store/store.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { Secret } from '../../../lib/util/secret.ts'
@@ -10,6 +10,7 @@ import type { ClusterSpec } from '../inventory/cluster.ts'
 import { type CertificateFacts, certificatesIn, inspectCertificate, pemOf } from './certificate.ts'
 import { withoutOldIntermediates } from './chain.ts'
 import { type KeyFile, keyIn } from './keys.ts'
+import { storeOf } from './store.ts'
 import { caFault } from './validity.ts'
 
 /** Clients and peers have separate CAs, so a client cannot impersonate a member. */
@@ -17,7 +18,7 @@ export type CaKind = 'client' | 'peer'
 export const CA_KINDS: CaKind[] = ['client', 'peer']
 
 /** The paths of a CA on the operator's machine. `given` files are named in the inventory, and are never written. */
-type CaPaths = { certificate: string; key: string; given: boolean }
+type CaPaths = { certificate: string; key: string; given: boolean; store: Store }
 
 export type Ca = {
   /** The signing certificate as PEM. Its file may contain more CAs, such as a root. */
@@ -37,13 +38,15 @@ export const hasProvidedCertificates = ({ pki }: ClusterSpec, kind: CaKind): boo
 export const caPaths = (cluster: ClusterSpec, kind: CaKind): CaPaths => {
   const given = cluster.pki[`${kind}Ca`]
   const at = (path: string) => resolve(cluster.inventory.directory, path)
-  if (given?.key) return { certificate: at(given.certificate), key: at(given.key), given: true }
-  const { directory } = cluster.pki
-  return { certificate: `${directory}/${kind}-ca.crt`, key: `${directory}/${kind}-ca.key`, given: false }
+  const store = storeOf(cluster)
+  if (given?.key) return { certificate: at(given.certificate), key: at(given.key), given: true, store }
+  const stem = `${cluster.pki.directory}/${kind}-ca`
+  return { certificate: `${stem}.crt`, key: `${stem}.key`, given: false, store }
 }
 
 /** Whether a CA exists. A key without a certificate does not count, because no host can trust it yet. */
-export const caExists = ({ given, certificate }: CaPaths): boolean => given || existsSync(certificate)
+export const caExists = ({ given, certificate, store }: CaPaths): boolean =>
+  given || store.exists(certificate)
 
 /** Whether the CA is managed outside these runbooks. */
 export const isExternalCa = (cluster: ClusterSpec, kind: CaKind): boolean =>
@@ -53,9 +56,9 @@ export const isExternalCa = (cluster: ClusterSpec, kind: CaKind): boolean =>
 export const isManagedCa = (cluster: ClusterSpec, kind: CaKind): boolean =>
   !isExternalCa(cluster, kind) && caExists(caPaths(cluster, kind))
 
-const read = (path: string, given: boolean): string => {
+const read = ({ given, store }: CaPaths, path: string): string => {
   try {
-    return readFileSync(path, 'utf8')
+    return String(store.read(path))
   } catch (error) {
     throw unreadable(error, path, {
       because: given ? 'the inventory names it under pki' : 'it is a part of the CA of this cluster',
@@ -67,15 +70,16 @@ const read = (path: string, given: boolean): string => {
 }
 
 /** Reads a CA key, which may be locked. @throws Problem exit 2 if other users can read it */
-export const readCaKey = ({ key, given }: Omit<CaPaths, 'certificate'>): KeyFile => {
-  const text = new Secret(read(key, given))
-  requirePrivate(key, 'this key can sign certificates that etcd trusts')
+export const readCaKey = (files: CaPaths): KeyFile => {
+  const { key, store } = files
+  const text = new Secret(read(files, key))
+  requirePrivate(key, 'this key can sign certificates that etcd trusts', store.stat(key))
   return { path: key, shown: key, text }
 }
 
 /** The file may also contain the key, which must not reach any host. */
 const readCertificates = (files: CaPaths): X509Certificate[] => {
-  const text = read(files.certificate, files.given)
+  const text = read(files, files.certificate)
   const found = attempt(() => certificatesIn(text))
   if (found?.length) return found
   throw usage(`${files.certificate} contains no readable certificate`, {
@@ -104,7 +108,7 @@ export const loadCa = (files: CaPaths, now: Date): Ca => {
     const canRotate = !files.given && facts.notAfter <= now
     throw invalid(fault.what, canRotate ? runbookCommand('12-rotate-certificates') : fault.next)
   }
-  const crossed = certificatesIn(textOf(crossSignedPath(files)) ?? '')
+  const crossed = certificatesIn(files.store.textOf(crossSignedPath(files)) ?? '')
   const chain = pemOf(crossed.filter(one => one.checkPrivateKey(key) && one.validToDate > now))
   return { certificate: facts.pem, key, chain, facts, files }
 }

@@ -1,15 +1,12 @@
 import { X509Certificate } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed } from '../../../lib/errors/problem.ts'
-import { localWrites, replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import { keepSessionsAlive } from '../../../lib/ssh/heartbeat.ts'
-import type { Cluster } from '../../../lib/steps/host.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { makeUntracked } from '../../../lib/util/untracked.ts'
-import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
+import type { HostSpec } from '../inventory/cluster.ts'
 import { certificatesIn, inspectCertificate, issuerAmong } from './certificate.ts'
+import { storeOf, type WithPki, type WithStore } from './store.ts'
 
 // What the PKI directory has issued and retired. The members have a record in the same format: see serial-record.ts.
 //
@@ -103,26 +100,11 @@ const certificateIn = memoize(
     attempt(() => inspectCertificate(String(new X509Certificate(Buffer.from(file, 'latin1'))))),
 )
 
-type WithPki = Pick<ClusterSpec, 'pki'> & Partial<Pick<Cluster, 'facts'>>
-
-/** A run reads the PKI directory as often as the hosts, and again after each of its own writes. Callers must not change the result. */
-const cached = <T>({ pki, facts }: WithPki, what: string, read: () => T): T =>
-  facts ? facts.derive(`${what} in ${pki.directory} ${localWrites()}`, read) : read()
-
-const isDirectory = (path: string) => attempt(() => statSync(path).isDirectory())
-
-/** The paths start with `folder`. The option `recursive` would call stat(2) for each file. */
-const filesBelow = (root: string, folder: string): string[] =>
-  readdirSync(`${root}/${folder}`, { withFileTypes: true }).flatMap(entry => {
-    const path = `${folder}${entry.name}`
-    const isFolder = entry.isDirectory() || (entry.isSymbolicLink() && isDirectory(`${root}/${path}`))
-    return isFolder ? filesBelow(root, `${path}/`) : path
-  })
-
 /** The path of the directory for revoked certificates, which may not exist. @throws Problem exit 1 if it is a file */
-export const revokedDirectory = ({ pki }: Pick<ClusterSpec, 'pki'>): string => {
-  const path = join(pki.directory, REVOKED)
-  if (!existsSync(path) || statSync(path).isDirectory()) return path
+export const revokedDirectory = (cluster: WithPki): string => {
+  const path = join(cluster.pki.directory, REVOKED)
+  const store = storeOf(cluster)
+  if (!store.exists(path) || store.stat(path)?.isDirectory) return path
   throw failed(`${path} is a file, but must be a directory`, {
     because: 'copying a certificate creates such a file if the directory does not exist yet',
     state: 'the certificate in that file is not revoked',
@@ -135,36 +117,39 @@ export const revokedDirectory = ({ pki }: Pick<ClusterSpec, 'pki'>): string => {
 
 /** The client certificates in all subdirectories of the PKI directory, or in `only`. `path` is relative to the PKI directory. */
 export const clientCertificates = (cluster: WithPki, only: typeof REVOKED | '' = '') =>
-  cached(cluster, `certificates ${only}`, () => readCertificates(cluster, only))
+  storeOf(cluster).cached(`certificates ${only}`, () => readCertificates(cluster, only))
 
-const readCertificates = ({ pki }: WithPki, only: string) =>
-  (existsSync(only ? revokedDirectory({ pki }) : pki.directory)
-    ? filesBelow(pki.directory, only && `${only}/`)
-    : []
-  )
-    // In the directory for revoked certificates, any file name counts.
+const readCertificates = (cluster: WithPki, only: string) => {
+  const { directory } = cluster.pki
+  const store = storeOf(cluster)
+  const paths = store
+    .filesBelow(only ? revokedDirectory(cluster) : directory)
+    .map(({ name }) => (only ? `${only}/${name}` : name))
+  // In the directory for revoked certificates, any file name counts.
+  return paths
     .filter(path => /^revoked\/.*(?<!\.key)$|\/[^/]*\.(crt|cer|pem)$/.test(path))
     .sort()
     .flatMap(path => {
       keepSessionsAlive()
-      const facts = certificateIn(attempt(() => readFileSync(`${pki.directory}/${path}`, 'latin1')) ?? '')
+      const facts = certificateIn(attempt(() => store.read(`${directory}/${path}`).toString('latin1')) ?? '')
       return facts && !facts.isCa ? [{ path, isRevoked: path.startsWith(`${REVOKED}/`), ...facts }] : []
     })
+}
 
 /** The client certificates from these CAs that are neither revoked nor expired. */
-export const validClientCertificates = (cluster: Pick<ClusterSpec, 'pki'>, cas: X509Certificate[]) =>
+export const validClientCertificates = (cluster: WithPki, cas: X509Certificate[]) =>
   clientCertificates(cluster).filter(
     ({ isRevoked, notAfter, pem }) =>
       !isRevoked && notAfter > new Date() && issuerAmong(certificatesIn(pem)[0]!, cas),
   )
 
 /** The record in the PKI directory, without the certificates of its folders. */
-export const recordFile = ({ pki }: Pick<ClusterSpec, 'pki'>): Recorded[] =>
-  parseRecord(textOf(join(pki.directory, LOCAL_RECORD)))
+export const recordFile = (cluster: WithPki): Recorded[] =>
+  parseRecord(storeOf(cluster).textOf(join(cluster.pki.directory, LOCAL_RECORD)))
 
 /** The record in the PKI directory, merged with the client folders and the revoked certificates there. */
 export const localRecord = (cluster: WithPki): Recorded[] =>
-  cached(cluster, 'record', () => readRecord(cluster))
+  storeOf(cluster).cached('record', () => readRecord(cluster))
 
 const readRecord = (cluster: WithPki): Recorded[] => {
   const certificates = clientCertificates(cluster)
@@ -180,13 +165,13 @@ const readRecord = (cluster: WithPki): Recorded[] => {
 }
 
 /** Replaces the record in the PKI directory, if it differs. */
-export const writeLocalRecord = ({ pki }: Pick<ClusterSpec, 'pki'>, entries: Recorded[]): void => {
+export const writeLocalRecord = ({ pki, store }: WithStore, entries: Recorded[]): void => {
   const path = join(pki.directory, LOCAL_RECORD)
-  const before = textOf(path) ?? ''
+  const before = store.textOf(path) ?? ''
   const text = formatRecord(mergeRecords(entries), before)
   if (text === before) return
-  makeUntracked(pki.directory)
-  replaceFile(path, text, 0o600)
+  store.makeUntracked(pki.directory)
+  store.write(path, text)
 }
 
 /** The entry of a host's certificate. */
@@ -198,7 +183,7 @@ export const hostEntry = ({ role, name, address }: HostSpec, serial: string): Re
 })
 
 /** Records a certificate that `host` is about to get. */
-export const recordUnconfirmed = (cluster: Pick<ClusterSpec, 'pki'>, host: HostSpec, pem: string): void => {
+export const recordUnconfirmed = (cluster: WithStore, host: HostSpec, pem: string): void => {
   const entry = hostEntry(host, inspectCertificate(pem)!.serial)
   writeLocalRecord(cluster, [...localRecord(cluster), { ...entry, isUnconfirmed: true }])
 }
@@ -206,11 +191,11 @@ export const recordUnconfirmed = (cluster: Pick<ClusterSpec, 'pki'>, host: HostS
 export const asRetired = (entry: Recorded): Recorded => ({ ...entry, isRetired: true })
 
 /** Records a retirement here, before any host learns of it. So a killed run resumes, and does not find its directory outdated. */
-export const retire = (cluster: Pick<ClusterSpec, 'pki'>, entries: Recorded[]): void =>
+export const retire = (cluster: WithStore, entries: Recorded[]): void =>
   writeLocalRecord(cluster, [...localRecord(cluster), ...entries.map(asRetired)])
 
 /** Serial numbers of the certificates that the operator has revoked. */
-export const revokedLocally = (cluster: Pick<ClusterSpec, 'pki'>): string[] =>
+export const revokedLocally = (cluster: WithPki): string[] =>
   [
     ...clientCertificates(cluster, REVOKED),
     ...localRecord(cluster).filter(({ kind, isRetired }) => isRetired && kind !== 'ca'),

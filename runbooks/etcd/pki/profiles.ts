@@ -1,7 +1,6 @@
 import type { KeyObject } from 'node:crypto'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
-import { textOf } from '../../../lib/resources/local-files.ts'
 import { memoize } from '../../../lib/util/functions.ts'
 import { type ClusterSpec, type HostSpec, srvTarget } from '../inventory/cluster.ts'
 import { type Ca, type CaKind, hasProvidedCertificates } from './ca.ts'
@@ -15,6 +14,7 @@ import {
   YEAR,
 } from './certificate.ts'
 import { keyIdentifier } from './keys.ts'
+import { storeOf, type WithPki } from './store.ts'
 
 /** With authentication on, the common name is the etcd user (etcd docs, "Role-based access control"). */
 export const ADMIN_USER = 'root'
@@ -41,21 +41,21 @@ const discoveredAs = (cluster: ClusterSpec, member: HostSpec): string[] => {
 export const leafDaysFile = ({ pki }: Pick<ClusterSpec, 'pki'>) => join(pki.directory, 'leaf-days')
 
 /** The last `pki.leafDays`. It stays in force until the cluster's name ends it. */
-export const recordedLeafDays = (cluster: Pick<ClusterSpec, 'pki'>): number | undefined =>
-  Number(/^\d{1,5}$/m.exec(textOf(leafDaysFile(cluster)) ?? '')?.[0]) || undefined
+export const recordedLeafDays = (cluster: WithPki): number | undefined =>
+  Number(/^\d{1,5}$/m.exec(storeOf(cluster).textOf(leafDaysFile(cluster)) ?? '')?.[0]) || undefined
 
 const leaf = (
-  { pki }: ClusterSpec,
+  cluster: ClusterSpec,
   commonName: string,
   purposes: Purpose[],
   names: (string | undefined)[],
 ): CertificateSpec => ({
   commonName,
-  organization: pki.organization,
-  algorithm: pki.algorithm,
+  organization: cluster.pki.organization,
+  algorithm: cluster.pki.algorithm,
   sans: sansOf(names),
   purposes,
-  days: pki.leafDays ?? recordedLeafDays({ pki }) ?? YEAR, // see `withLifetime`
+  days: cluster.pki.leafDays ?? recordedLeafDays(cluster) ?? YEAR, // see `withLifetime`
 })
 
 const caName = (cluster: ClusterSpec, kind: CaKind, id: string) =>

@@ -1,9 +1,7 @@
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { unifiedDiff } from '../../../lib/output/diff.ts'
 import { file } from '../../../lib/resources/files.ts'
-import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
@@ -71,18 +69,20 @@ export const revokedOnMembers = async (cluster: Pick<Cluster, 'members'>): Promi
 
 // Not a part of the local record. A drill revokes production's members, and production must not follow it.
 const crlCopy = ({ pki }: Cluster) => join(pki.directory, 'revoked-serials')
-const linesOfCrlCopy = (cluster: Cluster) => textOf(crlCopy(cluster))?.match(/.+/g) ?? []
+const linesOfCrlCopy = (cluster: Cluster) => cluster.store.textOf(crlCopy(cluster))?.match(/.+/g) ?? []
 const readCrlCopy = (cluster: Cluster) =>
   linesOfCrlCopy(cluster).filter(line => /^([\dA-F]{2}){1,32}$/.test(line))
 
 /** Copies what the members refuse, and `added`, to an existing PKI directory. So it survives the loss of all members. */
 export const saveRevocations = async ({ cluster, options }: Run, added: string[] = []) => {
-  if (options.dryRun || !existsSync(join(cluster.pki.directory, LOCAL_RECORD))) return
+  const { store, pki } = cluster
+  // Without the lock, this run revokes nothing. The next run can make the copy.
+  if (options.dryRun || !store.isWritable() || !store.exists(join(pki.directory, LOCAL_RECORD))) return
   const saved = linesOfCrlCopy(cluster)
   const all = new Set([...saved, ...(await revokedOnMembers(cluster)), ...added])
   const known = new Set([...saved, ...revokedLocally(cluster)])
   if ([...all].some(serial => !known.has(serial)))
-    replaceFile(crlCopy(cluster), `${[...all].sort().join('\n')}\n`, 0o600)
+    store.write(crlCopy(cluster), `${[...all].sort().join('\n')}\n`)
 }
 
 /**

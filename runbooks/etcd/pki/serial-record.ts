@@ -137,7 +137,9 @@ export const recordCertificateSerials = async (
   const signed = localRecord(cluster)
     .filter(({ kind }) => kind === 'member')
     .map(one => (installed.has(`${one.name} ${one.serial}`) ? { ...one, isUnconfirmed: false } : one))
-  if (!options.dryRun) writeLocalRecord(cluster, [...shared, ...signed, ...currentCas(cluster), ...others])
+  // Without the lock, this run changes no host. The next run can copy what the hosts have.
+  if (!options.dryRun && cluster.store.isWritable())
+    writeLocalRecord(cluster, [...shared, ...signed, ...currentCas(cluster), ...others])
   await saveRevocations(run)
 
   await ensure('Record the serial numbers on every host', reachable(hosts), async host => {

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { notice, refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { atVeryEnd } from '../../../lib/steps/last-step.ts'
@@ -57,7 +56,9 @@ export async function switchAuthenticationOn(run: BootstrapRun) {
   const isStarted = member.status !== undefined // not in a dry run
   const folders = clientFolders(cluster)
   // Only a cluster that replaces a lost one has folders. Their clients are waiting.
-  const waiting = folders.filter(one => (usesGateway(one.access) ? passwordOf(one) : existsSync(one.path)))
+  const waiting = folders.filter(one =>
+    usesGateway(one.access) ? passwordOf(one) : one.store.exists(one.path),
+  )
 
   if (!isStarted || !(await isAuthEnabled(member))) {
     if (mayHaveClients(run, member)) return failAtEnd(run)

@@ -1,7 +1,6 @@
 import type { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
 import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
-import { textOf } from '../../../lib/resources/local-files.ts'
 import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
@@ -147,7 +146,7 @@ export async function prepareClientsForNewCa(run: Run, clientsUpdated: boolean) 
   const { certificate } = loadCa(caPaths(cluster, 'client'), new Date())
   // No client can have a folder that this run has yet to write.
   const isWritten = folders.every(
-    one => hasNodes(one) || textOf(join(one.path, 'ca.crt'))?.includes(certificate),
+    one => hasNodes(one) || one.store.textOf(join(one.path, 'ca.crt'))?.includes(certificate),
   )
   const issue = async () => {
     await writeFolders(run, folders)

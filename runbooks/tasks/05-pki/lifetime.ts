@@ -1,5 +1,3 @@
-import { existsSync, rmSync } from 'node:fs'
-import { replaceFile } from '../../../lib/resources/local-files.ts'
 import { protection } from '../../../lib/steps/losses.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { mayEnd } from '../../etcd/inventory/protections.ts'
@@ -11,12 +9,13 @@ export async function recordLifetime(run: Run) {
   const { leafDays, directory } = cluster.pki
   if (leafDays === recordedLeafDays(cluster)) return
   if (leafDays) {
-    if (!options.dryRun && existsSync(directory)) replaceFile(leafDaysFile(cluster), `${leafDays}\n`, 0o600)
+    if (!options.dryRun && cluster.store.exists(directory))
+      cluster.store.write(leafDaysFile(cluster), `${leafDays}\n`)
     return
   }
   const losses = [protection('the short life of certificates (pki.leafDays)')]
   if (await mayEnd(run, [{ host: cluster, losses }]))
-    await changeLocally('Return to the default lifetime of certificates', async () =>
-      rmSync(leafDaysFile(cluster)),
+    await changeLocally('Return to the default lifetime of certificates', () =>
+      cluster.store.remove(leafDaysFile(cluster)),
     )
 }

@@ -1,4 +1,3 @@
-import { rmSync } from 'node:fs'
 import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -29,8 +28,7 @@ export async function changePasswords(run: Run, member: Host, folders: ClientFol
     passwordMustEnd(one) ? 'urgent' : 'usual',
   )
   await throughSecondUsers(run, member, urgent, asked, true)
-  if (!run.options.dryRun)
-    for (const one of clientFolders(run.cluster)) rmSync(passwordMarker(one), { force: true })
+  if (!run.options.dryRun) for (const one of clientFolders(run.cluster)) one.store.remove(passwordMarker(one))
   await throughSecondUsers(run, member, usual, asked, false)
   await deleteSecondUsers(run, member)
 }

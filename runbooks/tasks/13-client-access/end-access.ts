@@ -1,6 +1,4 @@
-import { existsSync, mkdirSync, rmSync } from 'node:fs'
-import { dirname } from 'node:path'
-import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
 import { type ClientFolder, certificatesOf, passwordMarker, usesGateway } from '../../etcd/clients/access.ts'
 import { providedClientPair } from '../../etcd/clients/folder.ts'
 import { passwordFile } from '../../etcd/clients/passwords.ts'
@@ -14,7 +12,7 @@ import { type Recorded, retire } from '../../etcd/pki/local-record.ts'
 export const filesWithOldKey = (cluster: ClusterSpec, folders: ClientFolder[]): string[] =>
   folders.flatMap(folder => {
     const file = providedClientPair(cluster, folder)?.file
-    const [current] = readableCertificates(textOf(folder.certificate) ?? '')
+    const [current] = readableCertificates(folder.store.textOf(folder.certificate) ?? '')
     return file && current?.publicKey.equals(file.certificates[0]!.publicKey) ? file.shown : []
   })
 
@@ -26,19 +24,13 @@ export function endingCertificates(cluster: ClusterSpec, folders: ClientFolder[]
 }
 
 /** Marks these certificates as revoked, and drops the passwords. The later steps of any run replace both. */
-export function retireCredentials(cluster: ClusterSpec, folders: ClientFolder[], certificates: Recorded[]) {
+export function retireCredentials(cluster: Cluster, folders: ClientFolder[], certificates: Recorded[]) {
   retire(cluster, certificates)
   for (const folder of folders.filter(({ access }) => usesGateway(access))) {
-    writeMarker(passwordMarker(folder))
-    rmSync(passwordFile(folder), { force: true })
+    cluster.store.write(passwordMarker(folder), '')
+    cluster.store.remove(passwordFile(folder))
   }
 }
 
-/** A lost PKI directory has no directory for the clients yet. */
-export function writeMarker(path: string) {
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
-  replaceFile(path, '', 0o600)
-}
-
 /** Whether a node has left this client, or --revoke has named it. Its password must then end, and the operator has agreed to that. */
-export const passwordMustEnd = (folder: ClientFolder): boolean => existsSync(passwordMarker(folder))
+export const passwordMustEnd = (folder: ClientFolder): boolean => folder.store.exists(passwordMarker(folder))

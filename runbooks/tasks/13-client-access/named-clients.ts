@@ -1,9 +1,7 @@
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Options } from '../../../lib/cli/options.ts'
 import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
 import { listOption, refused, runbookCommand, usage } from '../../../lib/errors/problem.ts'
-import { replaceFile } from '../../../lib/resources/local-files.ts'
 import { atVeryEnd } from '../../../lib/steps/last-step.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import {
@@ -113,10 +111,10 @@ export function failAfterEarlierChange(run: NamingRun, option: Naming, folders: 
 export async function recordHandOuts({ cluster, options, changeLocally }: Run<Naming>) {
   const markerOf = ({ path }: ClientFolder) => join(path, HANDED_OUT)
   const folders = namedFolders(cluster, options, 'handed-out').filter(
-    one => existsSync(one.path) && !existsSync(markerOf(one)),
+    one => cluster.store.exists(one.path) && !cluster.store.exists(markerOf(one)),
   )
   if (folders.length)
     await changeLocally(`Record the hand-out of ${folderNames(cluster, folders)}`, () => {
-      for (const folder of folders) replaceFile(markerOf(folder), '', 0o600)
+      for (const folder of folders) cluster.store.write(markerOf(folder), '')
     })
 }

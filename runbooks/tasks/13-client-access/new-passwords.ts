@@ -1,8 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { notice } from '../../../lib/errors/problem.ts'
-import { replaceFile } from '../../../lib/resources/local-files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type ClientFolder, describeFolders, hasNodes, secondUser } from '../../etcd/clients/access.ts'
 import { newPassword, passwordFile } from '../../etcd/clients/passwords.ts'
@@ -44,8 +42,8 @@ export async function requestedPasswords(
     if (!folders.length) return
     await changeLocally(`Create a new password for ${describeFolders(folders)}`, () => {
       writeLocalRecord(cluster, [...localRecord(cluster), ...folders.map(passwordEntry)])
-      for (const file of folders.map(passwordFile).filter(file => existsSync(dirname(file))))
-        replaceFile(file, `${newPassword().reveal()}\n`, 0o600)
+      for (const file of folders.map(passwordFile).filter(file => cluster.store.exists(dirname(file))))
+        cluster.store.write(file, `${newPassword().reveal()}\n`)
     })
     if (options.dryRun)
       return report(

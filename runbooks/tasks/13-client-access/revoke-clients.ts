@@ -1,4 +1,3 @@
-import { existsSync, rmSync } from 'node:fs'
 import {
   firstFailure,
   NO_CHANGE,
@@ -29,7 +28,7 @@ import { hasProvidedCertificates } from '../../etcd/pki/ca.ts'
 import { asRetired, type Recorded } from '../../etcd/pki/local-record.ts'
 import { usedPairs } from '../../etcd/pki/provided.ts'
 import { installedSerials } from '../../etcd/pki/revocation.ts'
-import { endingCertificates, filesWithOldKey, retireCredentials, writeMarker } from './end-access.ts'
+import { endingCertificates, filesWithOldKey, retireCredentials } from './end-access.ts'
 import { harmOfLockout } from './lockout.ts'
 import { failAfterEarlierChange, type NamingRun, namedFolders, resumeWithoutNames } from './named-clients.ts'
 
@@ -45,7 +44,7 @@ export async function retireNamedClients(
   const isUrgent = options.own.has('now')
   // With --now, the operator may have lost the new key too. Only pki.from cannot issue another one.
   const isResumed = (one: ClientFolder) =>
-    existsSync(revocationMarker(one)) && (!isUrgent || Boolean(providedClientPair(cluster, one)))
+    cluster.store.exists(revocationMarker(one)) && (!isUrgent || Boolean(providedClientPair(cluster, one)))
   const { resumed = [], folders = [] } = Object.groupBy(named, one =>
     isResumed(one) ? 'resumed' : 'folders',
   )
@@ -63,7 +62,7 @@ export async function retireNamedClients(
     await agree(question(folders, isUrgent))
     await changeLocally(`Revoke the credentials of ${describeFolders(folders)}`, () => {
       retireCredentials(cluster, folders, certificates)
-      for (const folder of folders) writeMarker(revocationMarker(folder))
+      for (const folder of folders) cluster.store.write(revocationMarker(folder), '')
     })
     await report(
       options.dryRun &&
@@ -78,8 +77,7 @@ export async function retireNamedClients(
 
 /** Call this when the old certificates and passwords have ended. --revoke then starts a new revocation. */
 export function finishRevocations({ cluster, options }: Run) {
-  if (!options.dryRun)
-    for (const one of clientFolders(cluster)) rmSync(revocationMarker(one), { force: true })
+  if (!options.dryRun) for (const one of clientFolders(cluster)) cluster.store.remove(revocationMarker(one))
 }
 
 function effects(folders: ClientFolder[], isUrgent: boolean) {

@@ -1,6 +1,5 @@
 import { join, relative } from 'node:path'
 import { notice, paste, warning } from '../../../lib/errors/problem.ts'
-import { textOf } from '../../../lib/resources/local-files.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -21,7 +20,7 @@ export async function showClients({ cluster, table, report }: Run) {
     columns: ['client', 'may', 'expires', 'folder'],
     optional: ['expires'],
     rows: clientFolders(cluster).map(({ user, access, path, certificate }) => {
-      const expiry = inspectCertificate(textOf(certificate) ?? '')?.notAfter
+      const expiry = inspectCertificate(cluster.store.textOf(certificate) ?? '')?.notAfter
       return [
         user,
         describeAccess(access),

@@ -1,13 +1,12 @@
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
-import { replaceFile, textOf, writeOnce } from '../../../lib/resources/local-files.ts'
+import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import { secretWouldBeLogged } from '../../../lib/ssh/sudo.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { bytes } from '../../../lib/util/text.ts'
-import { makeUntracked } from '../../../lib/util/untracked.ts'
 import { dependentUnits } from '../../etcd/cluster/dependent-units.ts'
 import { inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { read } from '../../etcd/inventory/load.ts'
@@ -77,22 +76,23 @@ export async function writeInventory(run: Run) {
 }
 
 async function copyCertificates({ cluster, changeLocally }: Run, members: NamedMember[], pkiFolder: string) {
+  const { store } = cluster
   const folder = join(cluster.inventory.directory, pkiFolder)
   const files = certificateFiles(members)
   const ca = files[0]!
-  const copiedCa = textOf(join(folder, ca.name))?.trim()
+  const copiedCa = store.textOf(join(folder, ca.name))?.trim()
   if (copiedCa !== undefined && copiedCa !== (await ca.host.text(ca.path))?.trim())
     throw refused(`${pkiFolder} has certificates of another CA`, { next: USE_OWN_FOLDER })
 
-  const missing = files.filter(({ name }) => !existsSync(join(folder, name)))
+  const missing = files.filter(({ name }) => !store.exists(join(folder, name)))
   if (!missing.length) return
   const logged = missing.find(({ host }) => host.sudoLogs?.output)
   if (logged) throw secretWouldBeLogged(logged.host)
   await changeLocally(`Copy certificates and keys to ${pkiFolder}`, async () => {
-    makeUntracked(folder)
+    store.makeUntracked(folder)
     for (const { host, path, name } of missing) {
       const { stdout } = await host.$`cat ${path}`
-      writeOnce(join(folder, name), `${stdout.trimEnd()}\n`, 0o600)
+      store.writeOnce(join(folder, name), `${stdout.trimEnd()}\n`)
     }
   })
 }

@@ -53,6 +53,38 @@ test('a file imports only from its own layer and from lower layers, and from no 
   assert.deepEqual([...withoutLayer, ...wrong], [])
 })
 
+/** The files that change local files without the store of a run, and what they change. Nothing of that is in pki/. */
+const OTHER_WRITERS = {
+  'lib/output/run-record.ts': 'the records of runs',
+  'lib/resources/local-files.ts': 'what its callers name',
+  'lib/store/disk.ts': 'what the store names',
+  'lib/util/untracked.ts': 'what its callers name',
+  'runbooks/etcd/backup/fetch.ts': 'fetched backups',
+  'runbooks/etcd/backup/restic/new-files.ts': 'the files of init, and known hosts',
+  'runbooks/etcd/cluster/bootstrap-record.ts': 'the marker file next to the fetched backups',
+  'runbooks/etcd/network/monitoring-files.ts': 'the files for Prometheus',
+  'runbooks/tasks/17-adopt/from.ts': 'the inventory',
+  'runbooks/tasks/init/secrets.ts': 'a password in a scratch directory',
+}
+const WRITES =
+  /\b(write|writeFile|appendFile|mkdir|rm|rmdir|unlink|rename|cp|copyFile|chmod|chown|link|symlink|truncate|utimes)Sync\b|(?<!\.)\b(replaceFile|writeOnce|makeUntracked)\(|createWriteStream|node:fs\/promises|\bfs\.\w+\(/
+
+const filesWith = (pattern: RegExp) =>
+  [...sources].flatMap(([path, text]) => (pattern.test(text) ? path : [])).sort()
+
+test('only the store of a run changes pki/', () => {
+  const writers = filesWith(WRITES).filter(path => path !== 'lib/store/store.ts')
+  assert.deepEqual(writers, Object.keys(OTHER_WRITERS))
+  assert.deepEqual(filesWith(/\bcreateStore\(/), ['lib/steps/run.ts', 'lib/store/store.ts'])
+})
+
+test('only the fetch of pki/ and 17-adopt --from work without the lock', () => {
+  assert.deepEqual(filesWith(/\bwithoutLock\(/), [
+    'runbooks/17-adopt.ts',
+    'runbooks/etcd/backup/restic/pki.ts',
+  ])
+})
+
 test('only the runbooks of operators import etcd/index.ts', () => {
   const importers = [...sources.keys()].filter(path => importsOf(path).includes('runbooks/etcd/index.ts'))
   assert.deepEqual(

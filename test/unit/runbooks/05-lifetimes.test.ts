@@ -20,6 +20,7 @@ import { emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
 import { remarkText } from '../simulation/advice.ts'
 import { slowTest } from '../simulation/slow.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
+import { writable } from '../simulation/writable.ts'
 import { findingsOf } from './guards/fixture.ts'
 import { secured } from './promises/fixture.ts'
 
@@ -58,14 +59,14 @@ const oneYear = ({ demo }: Site) => Object.assign(demo.pki, { leafDays: 365 })
 /** Puts CAs into pki/ that were not created for this cluster. */
 const copyOtherCas = async ({ demo }: Site) => {
   const other = { ...cluster(temporaryFolder()), name: 'other' }
-  for (const kind of CA_KINDS) await ensureCa(other, kind, new Date())
+  for (const kind of CA_KINDS) await ensureCa(writable(other), kind, new Date())
   mkdirSync(demo.pki.directory, { recursive: true })
   cpSync(other.pki.directory, demo.pki.directory, { recursive: true })
 }
 
 const nameCas = async ({ demo }: Site) => {
   for (const kind of CA_KINDS) {
-    const { certificate, key } = (await ensureCa(demo, kind, new Date())).files
+    const { certificate, key } = (await ensureCa(writable(demo), kind, new Date())).files
     demo.pki[`${kind}Ca`] = { certificate, key }
   }
 }

@@ -11,6 +11,7 @@ import { cluster } from '../etcd/pki/fixtures.ts'
 import { changesIn, emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
 import { commandsOf, killedRuns, moments } from '../simulation/kill.ts'
 import { slowTest } from '../simulation/slow.ts'
+import { writable } from '../simulation/writable.ts'
 
 const filesOn = (host: string, changes: string[]) =>
   changes.flatMap(line => (line.startsWith(host) ? line.split(' ')[2] : [])).join(' ')
@@ -59,7 +60,7 @@ test('no CA is created while a member is unreachable, but an existing CA works w
   const { w, demo } = emptyCluster()
   w.switchOff(demo.members[1]!.machine)
   await assert.rejects(w.run(pki, ['--limit', 'etcd1']), /Not creating a CA: etcd2 cannot be reached/)
-  for (const kind of ['client', 'peer'] as const) await ensureCa(demo, kind, new Date())
+  for (const kind of ['client', 'peer'] as const) await ensureCa(writable(demo), kind, new Date())
   assert.ok(await w.run(pki, ['--limit', 'etcd1']))
 })
 
@@ -81,7 +82,11 @@ test(
 const withAnotherCa = async () => {
   const { w, demo, folder } = await runningCluster({ loadBalancer: true })
   w.write('lb1', haproxyConfig, '# Managed by etcd-runbooks')
-  const { files, certificate } = await ensureCa(cluster(join(folder, 'other')), 'client', new Date())
+  const { files, certificate } = await ensureCa(
+    writable(cluster(join(folder, 'other'))),
+    'client',
+    new Date(),
+  )
   const bundle = join(folder, 'both.crt')
   writeFileSync(bundle, readFileSync(caPaths(demo, 'client').certificate, 'utf8') + certificate)
   const using = (certificate: string) => ({

@@ -15,6 +15,7 @@ import { commandsOf, killed, killedRuns, moments } from '../simulation/kill.ts'
 import type { simulate } from '../simulation/simulation.ts'
 import { slowTest } from '../simulation/slow.ts'
 import { withoutEffect } from '../simulation/without-effect.ts'
+import { writable } from '../simulation/writable.ts'
 
 const onEtcd1 = ({ machines }: ReturnType<typeof simulate>, path: string) =>
   certificatesIn([...machines.values()][0]!.files.get(path)!.text!)
@@ -165,7 +166,7 @@ test('without a running majority, expired CAs are replaced without a wait for qu
 
 test('--ca refuses an external CA and an unknown name', async () => {
   const { w, demo } = emptyCluster()
-  const { certificate, key } = (await ensureCa(demo, 'client', new Date())).files
+  const { certificate, key } = (await ensureCa(writable(demo), 'client', new Date())).files
   demo.pki.clientCa = { certificate, key }
   await assert.rejects(w.run(rotate, ['--ca']), { exit: 2, message: /cannot replace the external client CA/ })
   await assert.rejects(w.run(rotate, ['--ca', 'server']), { exit: 2, message: /client.*peer/ })

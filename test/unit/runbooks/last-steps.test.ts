@@ -54,7 +54,7 @@ case $1 in
   version) echo restic 0.14.0 ;;
   snapshots) echo [] ;;
   backup) cp -r . ${copy} ;;
-  restore) cp -r ${copy}/. ${demo.pki.directory}.part ;;
+  restore) cp -r ${copy}/. "\${4#*=}" ;;
 esac`,
   )
   demo.backup.elsewhere = {

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
 import { type Problem, refused, stopIf, unlessInterrupted } from '../../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../../lib/steps/host.ts'
@@ -23,7 +22,8 @@ export const rollbackName = ({ name }: ClusterSpec, { user }: ClientFolder): str
 /** The folders that runs deliver. */
 export const foldersWithNodes = (cluster: ClusterSpec, folders = clientFolders(cluster)): ClientFolder[] =>
   folders.filter(
-    folder => hasNodes(folder) && (existsSync(folder.path) || cluster.plannedFolders?.has(folder.user)),
+    folder =>
+      hasNodes(folder) && (folder.store.exists(folder.path) || cluster.plannedFolders?.has(folder.user)),
   )
 
 const reasonToRestart = async (node: Host, process: Process, changed: string[], isResumed: boolean) => {

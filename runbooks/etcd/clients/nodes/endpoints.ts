@@ -1,7 +1,6 @@
 import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { type Problem, refused } from '../../../../lib/errors/problem.ts'
-import { textOf } from '../../../../lib/resources/local-files.ts'
 import { validUrls } from '../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
@@ -81,7 +80,7 @@ const openEndpoints = async (node: Host, endpoints: Endpoint[]): Promise<Endpoin
 /** The endpoints that any version of the folder has had. */
 const formerEndpoints = (node: Host, folder: ClientFolder): Endpoint[] =>
   [folder.path, ...folder.previous()]
-    .flatMap(path => ['README.md', 'etcdctl.env'].map(name => textOf(join(path, name)) ?? ''))
+    .flatMap(path => ['README.md', 'etcdctl.env'].map(name => folder.store.textOf(join(path, name)) ?? ''))
     .flatMap(text => parseEndpoints(node, text.match(/https:\/\/[\w.:[\]-]+/g) ?? []))
 
 /** The member list also has the old members of a move. */

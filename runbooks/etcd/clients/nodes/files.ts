@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import { failed, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
-import { textOf } from '../../../../lib/resources/local-files.ts'
 import { protectOutput, secretWouldBeLogged } from '../../../../lib/ssh/sudo.ts'
 import { asWord, isPath } from '../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
@@ -22,7 +21,7 @@ const MAX_BYTES = 250_000
 
 /** A file of the folder, or the text that a dry run would have written there. @throws Problem exit 1 if it is missing */
 export const folderText = ({ plannedFolders }: ClusterSpec, folder: ClientFolder, name: string): string => {
-  const text = plannedFolders?.get(folder.user)?.[name] ?? textOf(join(folder.path, name))
+  const text = plannedFolders?.get(folder.user)?.[name] ?? folder.store.textOf(join(folder.path, name))
   if (text) return text
   throw failed(`The folder of ${folder.user} lacks ${name}`, { next: runbookCommand('13-client-access') })
 }
@@ -43,13 +42,13 @@ export const realPath = async (node: Host, path?: string): Promise<string | unde
   return isPath(real) ? real : undefined
 }
 
-const recordOf = ({ cluster }: Host) => cluster.facts.derive('record file', () => recordFile(cluster))
+const recordOf = ({ cluster }: Host) => cluster.store.cached('record file', () => recordFile(cluster))
 
 /** Whether the node has a certificate that this client has got from the runbooks. */
-const hasOwnCertificate = async (node: Host, { user, certificate }: ClientFolder, path: string) => {
+const hasOwnCertificate = async (node: Host, { user, certificate, store }: ClientFolder, path: string) => {
   const serialOf = (pem = '') => inspectCertificate(pem)?.serial
   const serial = serialOf(await readSmallFile(node, path))
-  if (serial && serial === serialOf(textOf(certificate))) return true
+  if (serial && serial === serialOf(store.textOf(certificate))) return true
   return recordOf(node).some(one => one.kind === 'client' && one.name === user && one.serial === serial)
 }
 
@@ -73,7 +72,7 @@ export const folderFiles = async (
 const hasForeignCa = async (node: Host, folder: ClientFolder, path: string) => {
   const ofFolders = [
     folderText(node.cluster, folder, 'ca.crt'),
-    ...folder.previous().map(version => textOf(join(version, 'ca.crt')) ?? ''),
+    ...folder.previous().map(version => folder.store.textOf(join(version, 'ca.crt')) ?? ''),
   ]
   const fingerprints = (pem = '') => readableCertificates(pem).map(ca => caEntry('client', String(ca)).serial)
   const recorded = recordOf(node).flatMap(({ kind, serial }) => (kind === 'ca' ? serial : []))

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { type Problem, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { file, HEADER } from '../../../../lib/resources/files.ts'
-import { replaceFile, textOf } from '../../../../lib/resources/local-files.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { listedFew } from '../../../../lib/util/text.ts'
@@ -44,7 +43,7 @@ const format = (entries: RecordedNode[]) =>
 /** A later entry replaces an earlier entry of the same node. */
 const merge = (entries: RecordedNode[]) => [...new Map(entries.map(one => [keyOf(one), one])).values()]
 
-const readLocal = (cluster: ClusterSpec) => parse(textOf(localFile(cluster)))
+const readLocal = (cluster: Cluster) => parse(cluster.store.textOf(localFile(cluster)))
 
 async function readRecord(cluster: Cluster): Promise<RecordedNode[]> {
   const copies = await onAll(reachable(cluster.members), member => member.text(nodeRecord))
@@ -81,7 +80,7 @@ export const describeNodes = (nodes: RecordedNode[]): string =>
 /** An old inventory must not give a node its access back. */
 export function retiredNode({ cluster, name, address }: Host, { user }: ClientFolder): Problem | undefined {
   const key = keyOf({ user, address })
-  const record = cluster.facts.derive('retired nodes', () => readLocal(cluster))
+  const record = cluster.store.cached('retired nodes', () => readLocal(cluster))
   if (!record.some(one => one.isRetired && keyOf(one) === key)) return
   return refused(`${name} was removed from the nodes of ${user}, so it gets no files`, {
     because: 'the inventory may be old',
@@ -98,11 +97,11 @@ export async function recordNodes(run: Run, entries: RecordedNode[], forgotten: 
   const before = await readRecord(cluster)
   const gone = new Set(forgotten.map(keyOf))
   let all = merge([...before, ...entries]).filter(one => !gone.has(keyOf(one)))
-  if (format(all) !== (textOf(localFile(cluster)) ?? '')) {
+  if (format(all) !== (cluster.store.textOf(localFile(cluster)) ?? '')) {
     const revoked = new Set(revokedClients(cluster))
     all = all.filter(({ user }) => !revoked.has(user))
-    if (!options.dryRun) replaceFile(localFile(cluster), format(all), 0o600)
-    if (entries.some(({ isRetired }) => isRetired !== undefined)) cluster.facts.clear()
+    // Without the lock, this run delivers nothing. The next run can copy what the members have.
+    if (!options.dryRun && cluster.store.isWritable()) cluster.store.write(localFile(cluster), format(all))
   }
   const text = `${HEADER}\n${format(all.filter(hasAccess).map(({ user, address }) => ({ user, address })))}`
   await ensure("Record the clients' nodes on the members", reachable(members), () => [file(nodeRecord, text)])

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { type Advice, paste, runbookCommand } from '../../../../lib/errors/advice.ts'
 import { type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
-import { textOf } from '../../../../lib/resources/local-files.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { listedFew } from '../../../../lib/util/text.ts'
 import { inspect } from '../../cluster/state.ts'
@@ -59,7 +58,7 @@ export const lockedOutWithoutFolder = ({ name, folders, accessLine }: FoundClien
 /** The value that the folder has now. A killed run can leave only the previous folder. */
 const writtenNamespace = (folder: ClientFolder, { file }: Namespace): string | undefined =>
   [folder.path, ...folder.previous().reverse()]
-    .map(path => textOf(join(path, file)) ?? '')
+    .map(path => folder.store.textOf(join(path, file)) ?? '')
     .map(text => /^ *(?:namespace|prefix): ["']?([\w./-]+)/m.exec(text)?.[1]?.replace(/\/?$/, '/'))
     .find(Boolean)
 

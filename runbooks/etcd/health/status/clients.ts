@@ -1,7 +1,5 @@
-import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { runbookCommand } from '../../../../lib/errors/problem.ts'
-import { textOf } from '../../../../lib/resources/local-files.ts'
 import { attempt } from '../../../../lib/util/functions.ts'
 import {
   type ClientFolder,
@@ -15,16 +13,18 @@ import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { hasProvidedCertificates, isExternalCa } from '../../pki/ca.ts'
 import { daysLeft, inspectCertificate } from '../../pki/certificate.ts'
 import { endingIssuer, RENEW_ISSUER } from '../../pki/chain.ts'
+import { storeOf } from '../../pki/store.ts'
 import { isDueForRenewal } from '../../pki/validity.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 import { expiryText, howToRenew, SOON, URGENT } from './certificates.ts'
 
 const RENEW = runbookCommand('13-client-access')
-const certificateAt = (path: string) => attempt(() => inspectCertificate(textOf(path) ?? ''))
+const certificateOf = ({ store, certificate }: ClientFolder) =>
+  attempt(() => inspectCertificate(store.textOf(certificate) ?? ''))
 
 /** The expiry in one version of a client's folder, if it is near enough for a finding. */
 const nearExpiry = (folder: ClientFolder, version: string, now: Date) => {
-  const read = (path: string) => attempt(() => textOf(join(version, basename(path)))) ?? ''
+  const read = (path: string) => attempt(() => folder.store.textOf(join(version, basename(path)))) ?? ''
   const pem = read(folder.certificate)
   const certificate = inspectCertificate(pem)
   if (!certificate) return
@@ -37,18 +37,18 @@ const nearExpiry = (folder: ClientFolder, version: string, now: Date) => {
 /** At most one finding for each client. etcd does not show which certificate a client presents, so this reads pki/. */
 export function* expiringClients(cluster: ClusterSpec, now: Date): Findings {
   const isProvided = hasProvidedCertificates(cluster, 'client')
-  const unread = clientFolders(cluster).filter(folder => !certificateAt(folder.certificate))
+  const unread = clientFolders(cluster).filter(folder => !certificateOf(folder))
   if (unread.length)
     yield warn(
       'client-unchecked',
       `Cannot check the expiry of ${folderNames(cluster, unread)}: the certificate is missing or unreadable`,
-      cluster.backup.elsewhere?.pki && !existsSync(cluster.pki.directory)
+      cluster.backup.elsewhere?.pki && !storeOf(cluster).exists(cluster.pki.directory)
         ? runbookCommand('05-pki', '--fetch')
         : RENEW,
     )
 
   for (const folder of clientFolders(cluster)) {
-    if (!certificateAt(folder.certificate)) continue
+    if (!certificateOf(folder)) continue
     const expiring = versionsInUse(folder).flatMap(version => nearExpiry(folder, version, now) ?? [])
     const [first] = expiring.sort((a, b) => a.days - b.days)
     if (!first) continue

@@ -14,6 +14,7 @@ import { faultsOf } from '../../../../runbooks/etcd/pki/validity.ts'
 import { needs } from '../../simulation/needs.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 import { loaded } from '../inventory/helper.ts'
 import { cluster } from '../pki/fixtures.ts'
 import { providedCertificates } from '../pki/openssl.ts'
@@ -33,8 +34,8 @@ const update = async (
   w = simulate({ ...cluster, etcd, haproxy, backup, authentication: true }),
 ): Promise<string[]> => {
   w.events.length = 0
-  await w.run(run => ensureClientFolders(run, [folder]))
-  assert.equal(await w.run(run => ensureClientFolders(run, [folder])), 0)
+  await w.run(run => ensureClientFolders(run, [{ ...folder, store: run.cluster.store }]))
+  assert.equal(await w.run(run => ensureClientFolders(run, [{ ...folder, store: run.cluster.store }])), 0)
   return w.events.flatMap(event => (event.event === 'step-end' ? event.changes.map(({ how }) => how) : []))
 }
 const serial = (cluster: ClusterSpec) =>
@@ -45,7 +46,7 @@ const former = (cluster: ClusterSpec) =>
 /** A cluster with a client CA and the certificate issued. */
 const issued = async (pki: Partial<ClusterSpec['pki']> = {}) => {
   const demo = cluster(temporaryFolder(), pki)
-  await ensureCa(demo, 'client', new Date())
+  await ensureCa(writable(demo), 'client', new Date())
   assert.deepEqual(await update(demo), ['there is none yet'])
   return demo
 }
@@ -151,7 +152,7 @@ test(
     assert.match(file('etcdctl.env'), /^export ETCDCTL_ENDPOINTS=https:\/\/10\.0\.0\.20:2379$/m)
     assert.match(file('README.md'), /^ {4}etcdctl get --prefix --limit 10 '\/it’s\/'$/m)
 
-    moveToRevoked(site(), ['team-a'])
+    moveToRevoked(writable(site()), ['team-a'])
     await assert.rejects(prepare, { exit: 2, message: 'certs/team-a.pem is revoked' })
   },
 )

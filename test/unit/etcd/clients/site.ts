@@ -9,6 +9,7 @@ import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import type { More } from '../../simulation/simulation.ts'
+import { writable } from '../../simulation/writable.ts'
 import { spec } from '../pki/fixtures.ts'
 import { emptyCluster } from '../pki/running-cluster.ts'
 import { patroniAnswer } from './patroni-keys.ts'
@@ -104,7 +105,7 @@ export const site = async (more: More & { isSingle?: boolean } = {}) => {
   const { directory } = demo.pki
   const fileOf = (client: string, name: string): string =>
     readFileSync(join(directory, 'access', client, name), 'utf8')
-  const ca = await ensureCa(demo, 'client', new Date())
+  const ca = await ensureCa(writable(demo), 'client', new Date())
   const issueFor = async (commonName: string) =>
     (await issue(spec({ commonName }), ca, new Date())).certificate
   await w.run(({ members, ensure }) =>

@@ -16,6 +16,7 @@ import { addNextCa, ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { adviceText, remarkText } from '../../simulation/advice.ts'
 import { slowTest } from '../../simulation/slow.ts'
+import { writable } from '../../simulation/writable.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import { DAY } from '../pki/fixtures.ts'
 import { emptyCluster, runningCluster } from '../pki/running-cluster.ts'
@@ -124,7 +125,7 @@ const unchanged: [string, (demo: ClusterSpec) => unknown, RegExp][] = [
   ],
   [
     'a CA that no member trusts yet',
-    demo => addNextCa(demo, 'client'),
+    demo => addNextCa(writable(demo), 'client'),
     /^Cannot update .*not loaded every CA/,
   ],
   ['a member that has not left yet', demo => demo.members.pop(), /^Cannot update .*11-members/s],
@@ -149,7 +150,7 @@ test(
       )
       const { cluster } = w
       const smaller = { ...cluster, members: cluster.members.slice(0, 2) }
-      await ensureCa(cluster, 'client', new Date())
+      await ensureCa(writable(cluster), 'client', new Date())
       if (isRestore) await w.run(pki, [], { ...cluster, access: undefined, loadBalancers: [] })
       await w.run(writeFolders, [], isRestore ? smaller : cluster)
       await (isRestore

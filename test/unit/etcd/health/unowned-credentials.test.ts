@@ -14,6 +14,7 @@ import { findingsOf } from '../../runbooks/guards/fixture.ts'
 import { emptyHosts, type Secured, secured, stopAll } from '../../runbooks/promises/fixture.ts'
 import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 import { simulatedUsers, TEAMS } from '../clients/site.ts'
 
 const PAIRS = (['server', 'peer', 'client'] as const).map(name => pair(name).certificate)
@@ -62,9 +63,15 @@ test(
   async () => {
     const { w } = await site()
     const sent = { kind: 'member', address: '10.9.9.9', isUnconfirmed: true } as const
-    writeLocalRecord(w.demo, [...localRecord(w.demo), { ...sent, name: 'etcd1', serial: '4B'.repeat(16) }])
+    writeLocalRecord(writable(w.demo), [
+      ...localRecord(w.demo),
+      { ...sent, name: 'etcd1', serial: '4B'.repeat(16) },
+    ])
     assert.equal(await found(w), '')
-    writeLocalRecord(w.demo, [...localRecord(w.demo), { ...sent, name: 'etcd4', serial: '4A'.repeat(16) }])
+    writeLocalRecord(writable(w.demo), [
+      ...localRecord(w.demo),
+      { ...sent, name: 'etcd4', serial: '4A'.repeat(16) },
+    ])
     assert.match(await found(w), /^fail .* old etcd4 are not revoked/)
     assert.ok(await w.run(all, ['--dry-run']))
     stopAll(w)

@@ -10,6 +10,7 @@ import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { localSsh } from '../../lib/ssh/local-ssh.ts'
 import { needs } from '../../simulation/needs.ts'
 import { slowTest } from '../../simulation/slow.ts'
+import { writable } from '../../simulation/writable.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
 
@@ -26,7 +27,7 @@ const run = async (t: TestContext, name: string, ...words: string[]) => {
   const away = 'case "$*" in *10.0.9.*) echo "connect to host: No route to host" >&2; exit 255 ;; esac'
   writeFileSync(`${folder}/ssh`, ssh.replace('\n', `\n${away}\n`))
   writeFileSync(`${folder}/hosts.yaml`, INVENTORY)
-  await ensureCa(selectClusters(load(`${folder}/hosts.yaml`), 'away')[0]!, 'client', new Date())
+  await ensureCa(writable(selectClusters(load(`${folder}/hosts.yaml`), 'away')[0]!), 'client', new Date())
   const options = ['--hosts', `${folder}/hosts.yaml`, '--json', ...words]
   const { status: exit, stdout } = spawnSync(`${root}bin/zx`, [`${root}runbooks/${name}.ts`, ...options])
   const events = String(stdout)

@@ -9,6 +9,7 @@ import { CA_KINDS } from '../../../../runbooks/etcd/pki/ca.ts'
 import { addFirstCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
+import { writable } from '../../simulation/writable.ts'
 import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
 
 const guard = (cluster: ClusterSpec, etcd: Partial<ClusterSpec['etcd']> = {}) => {
@@ -99,7 +100,7 @@ test(
     const { certs, demo } = providedCertificates()
     const cluster = demo({ from: undefined })
     mkdirSync(cluster.pki.directory, { recursive: true })
-    for (const kind of CA_KINDS) await addFirstCa(cluster, kind, certs.read('ca.pem'))
+    for (const kind of CA_KINDS) await addFirstCa(writable(cluster), kind, certs.read('ca.pem'))
     for (const version of ['3.4.45', '3.5.33']) assert.deepEqual(guard(cluster, { version }), {})
   },
 )

@@ -12,6 +12,7 @@ import { newKey, revealKey } from '../../../../runbooks/etcd/pki/keys.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
 import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 import { cluster, later, NOW, spec } from './fixtures.ts'
 import { certificateFolder, openssl } from './openssl.ts'
 
@@ -27,13 +28,13 @@ const badFile = (message: RegExp, next: RegExp) => (error: unknown) => {
 const withClientCa = async () => {
   const demo = cluster(temporaryFolder())
   assert.equal(caExists(caPaths(demo, 'client')), false)
-  return { demo, ...(await ensureCa(demo, 'client', NOW)) }
+  return { demo, ...(await ensureCa(writable(demo), 'client', NOW)) }
 }
 
 test('both CAs are made once, with tight modes, and only loaded afterwards', async () => {
   const { certificate, files, demo } = await withClientCa()
-  const peer = await ensureCa(demo, 'peer', NOW)
-  assert.equal((await ensureCa(demo, 'client', later(1))).certificate, certificate)
+  const peer = await ensureCa(writable(demo), 'peer', NOW)
+  assert.equal((await ensureCa(writable(demo), 'client', later(1))).certificate, certificate)
   assert.notEqual(peer.certificate, certificate)
   const { directory } = demo.pki
   const names = ['.gitignore', 'client-ca.crt', 'client-ca.key', 'peer-ca.crt', 'peer-ca.key']
@@ -48,21 +49,21 @@ test('a run killed after the key resumes with that key', async () => {
   rmSync(files.certificate)
   writeFileSync(join(demo.pki.directory, '.client-ca.crt.0123.part'), '-----BEGIN')
   assert.equal(caExists(files), false)
-  assert.deepEqual(revealKey((await ensureCa(demo, 'client', NOW)).key), key)
+  assert.deepEqual(revealKey((await ensureCa(writable(demo), 'client', NOW)).key), key)
 })
 
 test('a certificate whose key is gone is never replaced', async () => {
   const { certificate, files, demo } = await withClientCa()
   rmSync(files.key)
   const missing = badFile(/client-ca.key is missing/, /copy it from/)
-  await assert.rejects(ensureCa(demo, 'client', NOW), missing)
+  await assert.rejects(ensureCa(writable(demo), 'client', NOW), missing)
   assert.throws(() => statSync(files.key), /ENOENT/)
   assert.equal(readFileSync(files.certificate, 'utf8'), certificate)
 })
 
 test('two concurrent runs get the same CA', async () => {
   const demo = cluster(temporaryFolder())
-  const runs = await Promise.all(Array.from({ length: 8 }, () => ensureCa(demo, 'client', NOW)))
+  const runs = await Promise.all(Array.from({ length: 8 }, () => ensureCa(writable(demo), 'client', NOW)))
   assert.equal(new Set(runs.map(({ certificate }) => certificate)).size, 1)
 })
 
@@ -106,7 +107,7 @@ for (const [form, command] of [
     ca('ca', { key: form === 'PKCS#1' ? 'rsa:2048' : 'P-384', subject, keyUsage: '' })
     convert('ca-key.pem', ...command)
     const demo = cluster(folder, { clientCa: { certificate: 'certs/ca.pem', key: 'certs/ca-key.pem' } })
-    const issuer = await ensureCa(demo, 'client', new Date())
+    const issuer = await ensureCa(writable(demo), 'client', new Date())
     assert.deepEqual(readdirSync(folder), ['certs'])
     write('leaf', (await issue(spec(), issuer, new Date())).certificate)
     assert.match(openssl('verify', '-CAfile', at('ca.pem'), at('leaf')), /: OK/)
@@ -116,7 +117,10 @@ test('an external CA that is missing or cannot sign is refused with advice', nee
   const folder = temporaryFolder()
   const given = { certificate: join(folder, 'certs/half.pem'), key: join(folder, 'certs/half-key.pem') }
   const refused = (message: RegExp, next: RegExp) =>
-    assert.rejects(ensureCa(cluster(folder, { peerCa: given }), 'peer', new Date()), badFile(message, next))
+    assert.rejects(
+      ensureCa(writable(cluster(folder, { peerCa: given })), 'peer', new Date()),
+      badFile(message, next),
+    )
   await refused(/half.pem is missing/, /correct the path/)
   for (const request of [{ isCa: false }, { keyUsage: 'digitalSignature' }]) {
     certificateFolder(folder).ca('half', request)
@@ -129,7 +133,7 @@ test('an external CA that is missing or cannot sign is refused with advice', nee
 
 test('of a bundle the certificate that belongs to the key signs, and all of it is trusted', async () => {
   const { certificate, files, demo } = await withClientCa()
-  const both = (await ensureCa(demo, 'peer', NOW)).certificate + certificate
+  const both = (await ensureCa(writable(demo), 'peer', NOW)).certificate + certificate
   writeFileSync(files.certificate, both)
   assert.equal(loadCa(files, NOW).certificate, certificate)
   assert.equal(trustBundle(files), both)
@@ -139,11 +143,11 @@ test('the error names a PKI directory that cannot be created', async () => {
   const folder = temporaryFolder()
   writeFileSync(join(folder, 'pki'), 'a file in the way')
   const message = `Cannot create the client CA in ${folder}/pki/demo`
-  await assert.rejects(ensureCa(cluster(folder), 'client', NOW), { exit: 1, message })
+  await assert.rejects(ensureCa(writable(cluster(folder)), 'client', NOW), { exit: 1, message })
 })
 
 test('no private key appears in output, logs or JSON', async () => {
-  const authority = await ensureCa(cluster(temporaryFolder()), 'client', NOW)
+  const authority = await ensureCa(writable(cluster(temporaryFolder())), 'client', NOW)
   const leaf = await issue(spec(), authority, NOW)
   const text = [authority, leaf]
     .map(one => JSON.stringify(one) + inspect(one, { depth: 9, showHidden: true }))

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
+import { READ_ONLY_STORE } from '../../../../lib/store/store.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
 import { folderChanges } from '../../../../runbooks/etcd/clients/folder.ts'
@@ -25,6 +26,7 @@ import { needs } from '../../simulation/needs.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 import { loaded, withLines } from '../inventory/helper.ts'
 import { expiringAt } from './expiry.ts'
 import { DAY, memberWith, NO_PROMPTS, spec } from './fixtures.ts'
@@ -196,7 +198,7 @@ describe('a company CA', needs('openssl'), () => {
   test('a CA is loaded next to a CA with the same name and another type of key', slowTest(), () => {
     const files = company.ca('rsa', { subject: '/CN=Acme etcd', by: 'root', key: 'rsa:2048' })
     company.concat('rsa.pem', 'rsa.pem', 'etcd.pem')
-    assert.match(loadCa({ ...files, given: true }, new Date()).facts.algorithm, /rsa/)
+    assert.match(loadCa({ ...files, given: true, store: READ_ONLY_STORE }, new Date()).facts.algorithm, /rsa/)
   })
 
   test('05-pki refuses an expired intermediate if its successor has another key, or is not valid yet', async () => {
@@ -234,7 +236,7 @@ describe('a company CA', needs('openssl'), () => {
     const withFolder = async (appended: string) => {
       const demo = provided(appended, 'root', ACCESS)
       demo.pki.directory = directory
-      await folderChanges(demo, clientFolders(demo))[0]?.work()
+      await folderChanges(demo, clientFolders(writable(demo)))[0]?.work()
       return [...expiringClients(demo, new Date())].map(({ kind, message }) => `${kind}: ${message}`).join()
     }
     assert.match(await withFolder('urgent'), /^client-certificate: .* 3 days with the CA “Acme etcd”$/)
@@ -246,9 +248,9 @@ describe('a company CA', needs('openssl'), () => {
 
 test('a rotation of a CA that expires soon names no issuer, although that CA has cross-signed the next', async () => {
   const demo = inventory({})
-  await ensureCa(demo, 'client', inDays(3.5 - demo.pki.caDays))
+  await ensureCa(writable(demo), 'client', inDays(3.5 - demo.pki.caDays))
   for (const phase of [addNextCa, activateNextCa, removeOldCa]) {
-    await phase(demo, 'client')
+    await phase(writable(demo), 'client')
     const { certificate } = await issuedPair(demo, 'client', spec()).make()
     assert.equal(await findingsFor(demo, certificate, wantedCas(demo, 'client')), '')
     assert.doesNotMatch(await warningsOf(demo), /root CA|valid only until/)

@@ -9,6 +9,7 @@ import type { CertificateSpec } from '../../../../runbooks/etcd/pki/certificate.
 import { member } from '../../simulation/cluster-spec.ts'
 import { fakeCluster } from '../../simulation/fake-hosts.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 
 /** The current time in tests without a real handshake. */
 export const NOW = new Date('2026-09-01T12:00:00Z')
@@ -54,7 +55,7 @@ export const authority = (
   algorithm: KeyAlgorithm = 'ecdsa-p256',
   now = NOW,
   kind: 'client' | 'peer' = 'client',
-) => ensureCa(cluster(temporaryFolder(), { algorithm }), kind, now)
+) => ensureCa(writable(cluster(temporaryFolder(), { algorithm })), kind, now)
 
 /** The texts that a change would upload. */
 export const uploadsOf = (change: Change | undefined) =>

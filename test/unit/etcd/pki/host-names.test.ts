@@ -6,6 +6,7 @@ import { configFile, pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
+import { writable } from '../../simulation/writable.ts'
 import { authority, spec } from './fixtures.ts'
 import { runningCluster } from './running-cluster.ts'
 
@@ -15,7 +16,7 @@ const PEER = pair('peer').certificate
 test('a member gets no name that it only claims, whichever certificate it shows', async () => {
   const { w, demo } = await runningCluster()
   const [first, , third] = [...w.machines.values()]
-  const own = await ensureCa(demo, 'peer', new Date())
+  const own = await ensureCa(writable(demo), 'peer', new Date())
   const signed = async (ca: typeof own, commonName: string, name: string) =>
     (await issue(spec({ commonName, sans: [`DNS:${name}`] }), ca, new Date())).certificate
   for (const shown of [

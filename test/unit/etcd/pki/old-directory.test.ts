@@ -37,6 +37,7 @@ import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
 import type { simulate } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 import { site, TEAMS } from '../clients/site.ts'
 import { cluster } from './fixtures.ts'
 import { runningCluster } from './running-cluster.ts'
@@ -71,7 +72,7 @@ const CONNECTED = {
 test('a copy from any earlier stage of a rotation is refused', async () => {
   const { w, demo } = await runningCluster(CONNECTED)
   const before = clone(demo)
-  await addNextCa(demo, 'client')
+  await addNextCa(writable(demo), 'client')
   const begun = clone(demo)
   await w.run(rotate, ['--ca', 'client'])
   const signing = clone(demo)
@@ -115,7 +116,11 @@ test('an old CA file in a current directory does not retire the new CA', async (
 test('an external CA is removed only by a directory that has had it, and can be added again', async () => {
   const { w, demo, folder } = await runningCluster()
   const before = clone(demo)
-  const { files, certificate } = await ensureCa(cluster(join(folder, 'other')), 'client', new Date())
+  const { files, certificate } = await ensureCa(
+    writable(cluster(join(folder, 'other'))),
+    'client',
+    new Date(),
+  )
   const both = join(folder, 'both.crt')
   writeFileSync(both, readFileSync(caPaths(demo, 'client').certificate, 'utf8') + certificate)
   const using = (spec: ClusterSpec, certificate: string, key = files.key) => ({
@@ -257,7 +262,7 @@ test('a wrong CA file next to certificates of this pki/ is not blamed on pki/, a
   ] as const) {
     const { w, demo, folder } = await runningCluster({ loadBalancer: true })
     const { files } = w.machines.get(hostsOf(demo).find(({ name }) => name === host)!.machine)!
-    const { certificate } = await ensureCa(cluster(join(folder, 'other')), kind, new Date())
+    const { certificate } = await ensureCa(writable(cluster(join(folder, 'other'))), kind, new Date())
     w.write(host, path, certificate)
     const { exit, details }: Problem = await w.run(settings).catch(error => error)
     assert.equal(exit, 5)
@@ -277,7 +282,7 @@ test('the CA file of a host stays if its certificates are from another pki/', as
 
 test('the CA file of a host stays if neither that CA nor this pki/ has signed its certificates', async () => {
   const [{ w, folder }, { demo }] = [await runningCluster(), await runningCluster()]
-  const { certificate } = await ensureCa(cluster(join(folder, 'other')), 'client', new Date())
+  const { certificate } = await ensureCa(writable(cluster(join(folder, 'other'))), 'client', new Date())
   w.write('etcd1', clientCaFile, certificate)
   const { details }: Problem = await w.run(pki, [], demo).catch(error => error)
   assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)

@@ -13,6 +13,7 @@ import { pairFor, readProvidedCertificates } from '../../../../runbooks/etcd/pki
 import { remarkText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 import { cluster, DAY, NO_PROMPTS } from './fixtures.ts'
 import { providedCertificates } from './openssl.ts'
 
@@ -20,7 +21,7 @@ const prepare = (demo: ClusterSpec) => prepareCertificates(demo, {}, NO_PROMPTS)
 
 const withManagedCas = async (folder: string, caDays = 3650) => {
   const demo = cluster(folder, { caDays })
-  for (const kind of ['client', 'peer'] as const) await ensureCa(demo, kind, new Date())
+  for (const kind of ['client', 'peer'] as const) await ensureCa(writable(demo), kind, new Date())
   return demo
 }
 
@@ -46,7 +47,7 @@ test('a CA that expires before its certificates causes a warning', async () => {
 
 test('an expired CA is refused, except for its rotation', async () => {
   const demo = cluster(temporaryFolder(), { caDays: 1 })
-  await ensureCa(demo, 'peer', new Date(Date.now() - 2 * DAY))
+  await ensureCa(writable(demo), 'peer', new Date(Date.now() - 2 * DAY))
   await assert.rejects(prepare(demo), { exit: 2, message: /expired on/ })
   await prepareCertificates(demo, {}, NO_PROMPTS, { allowExpiredCa: true })
 })
@@ -155,10 +156,10 @@ test('an external CA may have a locked key', needs('openssl'), async () => {
 test('a managed CA may have a locked key', needs('openssl'), async () => {
   const { certs, demo } = providedCertificates()
   const cluster = demo({ from: undefined })
-  const { certificate } = await ensureCa(cluster, 'client', new Date())
+  const { certificate } = await ensureCa(writable(cluster), 'client', new Date())
   certs.lock(caPaths(cluster, 'client').key, 'word')
   await prepareCertificates(cluster, {}, typist('word'))
-  assert.equal((await ensureCa(cluster, 'client', new Date())).certificate, certificate)
+  assert.equal((await ensureCa(writable(cluster), 'client', new Date())).certificate, certificate)
 })
 
 test('a readable key and an expiring certificate cause warnings', needs('openssl'), async () => {

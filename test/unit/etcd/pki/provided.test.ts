@@ -10,6 +10,7 @@ import { prepareCertificates } from '../../../../runbooks/etcd/pki/prepare.ts'
 import { localAddress, pairFor, verifiedName } from '../../../../runbooks/etcd/pki/provided.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
+import { writable } from '../../simulation/writable.ts'
 import { memberWith, NO_PROMPTS, uploadsOf } from './fixtures.ts'
 import { CLIENTS, MEMBERS, openssl, providedCertificates } from './openssl.ts'
 
@@ -110,6 +111,7 @@ test('a provided certificate is recorded before its upload', needs('openssl'), a
   const cluster = providedCertificates().demo()
   await prepareCertificates(cluster, {}, NO_PROMPTS)
   const host = await memberWith(cluster)
+  host.cluster.store = writable(cluster).store
   const [server] = await hostCertificates(host)
   await uploadsOf((await server!(host))!)
   assert.deepEqual(

@@ -15,6 +15,7 @@ import { fakeCluster } from '../../simulation/fake-hosts.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
 import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 import { authority, cluster, memberWith, NOW, spec, uploadsOf } from './fixtures.ts'
 
 test('a CRL has the format that openssl and etcd read, and can be parsed again', () => {
@@ -151,7 +152,7 @@ test(
   async () => {
     const w = await secured()
     const [, retired, saved] = SERIALS as [string, string, string]
-    retire(w.demo, [{ kind: 'client', name: 'billing', serial: retired }])
+    retire(writable(w.demo), [{ kind: 'client', name: 'billing', serial: retired }])
     writeFileSync(join(w.demo.pki.directory, 'revoked-serials'), `${saved}\n`)
     w.write('etcd2', revokedFile, encodeCrl([saved]).toString('latin1'))
     for (const [length, expected] of [

@@ -7,6 +7,7 @@ import { CA_KINDS, caPaths } from '../../../../runbooks/etcd/pki/ca.ts'
 import { revealKey } from '../../../../runbooks/etcd/pki/keys.ts'
 import { simulatedUsers } from '../../etcd/clients/site.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 import { dataFunctions } from './data-functions.ts'
 import { restorable } from './restorable.ts'
 import { ca } from './tls-answers.ts'
@@ -57,6 +58,6 @@ export const withClients = async (
     writeFileSync(certificate, ca.certificate)
     writeFileSync(key, revealKey(ca.key), { mode: 0o600 })
   }
-  for (const { work } of folderChanges(w.cluster, clientFolders(w.cluster))) await work()
+  for (const { work } of folderChanges(w.cluster, clientFolders(writable(w.cluster)))) await work()
   return Object.assign(w, users, { deleted, passwordOf })
 }

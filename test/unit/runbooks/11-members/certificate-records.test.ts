@@ -20,6 +20,7 @@ import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE_FUNCTIONS, type ShellFunctions } from '../../simulation/machine.ts'
 import { Killed } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { writable } from '../../simulation/writable.ts'
 import { site } from './site.ts'
 
 test('the advice for unrecorded certificates names 12-rotate-certificates only for a CA that it can replace', async () => {
@@ -112,7 +113,7 @@ test('a certificate is recorded before its upload', async () => {
 test('a machine of a staging copy with the same pki/ is not taken for a former member', async () => {
   const { w } = await site(temporaryFolder())
   const staging = { kind: 'member', name: 'stage1', address: '10.9.9.9', serial: '4A'.repeat(16) } as const
-  writeLocalRecord(w.cluster, [...localRecord(w.cluster), { ...staging, isUnconfirmed: true }])
+  writeLocalRecord(writable(w.cluster), [...localRecord(w.cluster), { ...staging, isUnconfirmed: true }])
   await w.join()
   assert.ok(!w.logins.includes(staging.address))
   assert.deepEqual(revokedLocally(w.cluster), [], 'the staging copy must keep accepting it')
@@ -122,7 +123,7 @@ test('the certificates of a join that was given up are announced and revoked, bu
   const { w, revoked } = await site(temporaryFolder())
   const sent = { kind: 'member', address: '10.9.9.9', isUnconfirmed: true } as const
   const [givenUp, renewed] = ['4A'.repeat(16), '4B'.repeat(16)]
-  writeLocalRecord(w.cluster, [
+  writeLocalRecord(writable(w.cluster), [
     ...localRecord(w.cluster),
     { ...sent, name: 'etcd4', serial: givenUp },
     { ...sent, name: 'etcd1', serial: renewed },

@@ -10,6 +10,7 @@ import { expiringAt } from '../../etcd/pki/expiry.ts'
 import { DAY } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { slowTest } from '../../simulation/slow.ts'
+import { writable } from '../../simulation/writable.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { emptyHosts, restarted, type Secured } from '../promises/fixture.ts'
 
@@ -96,7 +97,7 @@ test(
     const { w } = await listing()
     await w.run(access)
     w.demo.access = undefined
-    moveToRevoked(w.demo, Object.keys(TEAMS))
+    moveToRevoked(writable(w.demo), Object.keys(TEAMS))
     assert.match(await removedInStatus(w), /reports and team-a/)
     assert.ok(await w.run(all, ['--dry-run']))
     await w.run(access, ['--limit', 'etcd1,etcd2'])

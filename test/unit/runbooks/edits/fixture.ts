@@ -48,7 +48,7 @@ case " $* " in
   *' version '*) echo restic 0.14.0 ;;
   *' snapshots '*) echo [] ;;
   *' backup '*) echo "$RESTIC_REPOSITORY $RESTIC_PASSWORD" >${folder}/copied ;;
-  *' restore '*) cp -r ${folder}/pki/demo/. ${folder}/pki/demo.part ;;
+  *' restore '*) cp -r ${folder}/pki/demo/. "\${4#*=}" ;;
 esac`
   write('restic', restic, 0o700)
   return folder

@@ -68,7 +68,7 @@ test('05-pki --fetch replaces an old pki/, also with an old inventory', async ()
 case $* in
   version) echo restic 0.14.0 ;;
   *snapshots*) echo '[{"id":"1","time":"2026-11-21T10:00:00Z"}]' ;;
-  *restore*) cp -R ${current}/. ${directory}.part ;;
+  *restore*) cp -R ${current}/. "\${4#*=}" ;;
 esac`
   const put = (name: string, text: string) => {
     writeFileSync(join(folder, name), text, { mode: 0o700 })

@@ -6,6 +6,7 @@ import cluster from '../../../../runbooks/04-cluster.ts'
 import all from '../../../../runbooks/all.ts'
 import { recordBootstrap } from '../../../../runbooks/etcd/cluster/bootstrap-record.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { writable } from '../../simulation/writable.ts'
 import { emptyHosts } from '../promises/fixture.ts'
 import { findingsOf, refusal } from './fixture.ts'
 import { ALL } from './states.ts'
@@ -37,7 +38,7 @@ test('the data of a removed cluster is not attributed to a new cluster, also in 
 
 test('a restore is the first advice if this machine knows the cluster', async () => {
   const w = afterOtherCluster()
-  recordBootstrap(w.demo)
+  recordBootstrap(writable(w.demo))
   assert.match(await refusal(w, all), /09-restore.*all.ts --new-cluster/s)
 })
 

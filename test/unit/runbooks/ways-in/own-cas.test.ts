@@ -15,6 +15,7 @@ import { authority } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { commandsOf, killed, killedRuns, moments } from '../../simulation/kill.ts'
 import { slowTest } from '../../simulation/slow.ts'
+import { writable } from '../../simulation/writable.ts'
 import { emptyHosts, type Secured, secured } from '../promises/fixture.ts'
 import { adopted, clone, daysAgo } from './fixture.ts'
 
@@ -199,7 +200,7 @@ test('a clone without pki/ replaces the CAs only after --accept-record', slowTes
 test('the leftovers of a lost CA do not count as a part of the new CA', slowTest(), async () => {
   const w = await secured()
   await w.run(rotate, REPLACE)
-  await addNextCa(w.demo, 'client')
+  await addNextCa(writable(w.demo), 'client')
   const old = local(w, 'client-ca.crt')
   for (const end of ['crt', 'key']) rmSync(join(w.demo.pki.directory, `client-ca.${end}`))
   await w.run(rotate, ['--ca', 'client', '--finish'])

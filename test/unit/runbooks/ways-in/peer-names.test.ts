@@ -11,6 +11,7 @@ import { settingsOf } from '../../../reliability/features/features.ts'
 import { createWorld, type Settings } from '../../../reliability/features/world.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
 import { slowTest } from '../../simulation/slow.ts'
+import { writable } from '../../simulation/writable.ts'
 import { daysAgo } from './fixture.ts'
 
 // One CA has signed for clients and peers. While it is replaced, a member that joins must not accept a client as a peer.
@@ -35,7 +36,7 @@ const sharingCa = async (settings: Settings = {}) => {
   return {
     ...{ site, world, old, run },
     /** The first step of 12-rotate-certificates. */
-    startRotation: () => addNextCa(world.inventory(settingsOf(site)), 'peer'),
+    startRotation: () => addNextCa(writable(world.inventory(settingsOf(site))), 'peer'),
     required: () => world.flags().map(flags => flags['peer-cert-allowed-cn']),
   }
 }

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { refused, runbookCommand, warning } from '../../../../../lib/errors/problem.ts'
 import type { Host } from '../../../../../lib/steps/host.ts'
 import { listedFew } from '../../../../../lib/util/text.ts'
@@ -24,7 +23,7 @@ export function tooOldForKubeadm({ access = {}, etcd: { version } }: ClusterSpec
 /** Refuses a further Kubernetes client. A client that has a user has only lost its folder. */
 export async function secondKubernetes(cluster: ClusterSpec, member?: Host) {
   const all = clientFolders(cluster).filter(({ program }) => program === 'kubernetes')
-  const withoutFolder = all.filter(({ path }) => !existsSync(path))
+  const withoutFolder = all.filter(({ path, store }) => !store.exists(path))
   if (all.length < 2 || !withoutFolder.length) return
   const users = member && (await readUsersAndRoles(member)).users
   if (withoutFolder.every(({ user }) => users?.has(user))) return

@@ -33,7 +33,7 @@ case $1 in
   cat) echo "{\\"id\\": \\"$id\\"}" ;;
   backup) cp ./* ${store}/ ;;
   snapshots) echo '[{"id":"a","time":"2026-01-01"}]' ;;
-  restore) cp ${store}/*.* ${directory}.part ;;
+  restore) cp ${store}/*.* "\${4#*=}" ;;
 esac`),
     pki: { repository: 'rest:pki', passwordFile: put('password', 'other') },
   }

@@ -194,7 +194,7 @@ test('another password for the copy of the CAs is tested by the next run', async
   const passwordFile = put('password', 'right')
   const { backup, pki, ...spec } = withConfig()
   const elsewhere = fake(`[ $RESTIC_PASSWORD = right ] || { ${WRONG_PASSWORD}; }
-[ $1 != restore ] || cp ${directory}/*.key ${directory}.part`)
+[ $1 != restore ] || cp ${directory}/*.key "\${4#*=}"`)
   const w = simulate({
     ...spec,
     pki: { ...pki, directory },
@@ -212,7 +212,7 @@ test('each file in pki/ outdates its copy, except for hidden files', async () =>
   const directory = join(put('client-ca.key', 'key'), '..')
   const { backup, pki, ...spec } = withConfig()
   const elsewhere = {
-    ...fake(`[ $1 != restore ] || cp ${directory}/* ${directory}.part`),
+    ...fake(`[ $1 != restore ] || cp ${directory}/* "\${4#*=}"`),
     pki: { repository: 'rest:pki', passwordFile: put('password', 'other') },
   }
   const w = simulate({ ...spec, pki: { ...pki, directory }, backup: { ...backup, elsewhere } })
