@@ -75,7 +75,7 @@ export default runbook(
       },
     ],
     prepare: (cluster, { own }) => {
-      cluster.oldClusterUrl = requireUrl(own.get('from'))
+      cluster.runState.oldClusterUrl = requireUrl(own.get('from'))
       if (!own.has('back')) requireMoveSettings(cluster)
     },
     // A lost machine must not block the way back.
@@ -134,7 +134,13 @@ async function moveBack(run: Run<'clients-updated'>) {
         refused(`Clients on ${listed(clients)} use the new members`, {
           next: [
             'point them to the old members, and run this again. If they already have those addresses:',
-            runbookCommand('16-move', '--from', cluster.oldClusterUrl, '--back', '--clients-updated'),
+            runbookCommand(
+              '16-move',
+              '--from',
+              cluster.runState.oldClusterUrl,
+              '--back',
+              '--clients-updated',
+            ),
           ],
         }),
     )
@@ -191,7 +197,7 @@ async function leave(run: Run<'clients-updated'>, host: Host) {
 }
 
 /** With the old ConfigMap, `kubeadm upgrade` would point kube-apiserver to 127.0.0.1 again. */
-function nextSteps({ members, etcd, oldClusterUrl }: Cluster): Advice {
+function nextSteps({ members, etcd, runState: { oldClusterUrl } }: Cluster): Advice {
   const scheme = oldClusterUrl!.startsWith('https:') ? 'https' : 'http'
   const urls = members.map(({ address }) => url(scheme, address, etcd.clientPort))
   const pki = '/etc/kubernetes/pki'

@@ -7,6 +7,13 @@ export const attempt = <T>(read: () => T): T | undefined => {
   }
 }
 
+/** Freezes a value, and all objects in it. */
+export const deepFreeze = <T>(value: T): T => {
+  if (typeof value !== 'object' || value === null) return value
+  for (const part of Object.values(value)) deepFreeze(part)
+  return Object.freeze(value)
+}
+
 const caches: Map<string, { result: unknown; isUsed: boolean }>[] = []
 
 /** Caches a pure function of a text. The result is shared, so callers must not change it. */

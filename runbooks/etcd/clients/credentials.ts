@@ -43,7 +43,7 @@ export async function changeCredentials(run: Run, change: Change = {}): Promise<
   const { cluster } = run
   const { folders = existingFolders(cluster), issue = () => updateFolders(run, folders), end } = change
   const ending = (end?.of ?? folders).filter(hasNodes)
-  cluster.adoptsClients = run.options.adopt
+  cluster.runState.adoptsClients = run.options.adopt
   const isAwaited = end !== undefined && end.waitsFor !== 'none' && ending.length > 0
 
   // 1. Check that each node can take the change.

@@ -88,8 +88,9 @@ export const prepareClients = async (
         next: 'replace the file with a new certificate for a new key, then run this again',
       })
   }
-  await prepareCertificates(cluster, options, prompts, { only: pairs })
+  const warnings = await prepareCertificates(cluster, options, prompts, { only: pairs })
   if (ca) loadCa(ca, new Date())
+  return warnings
 }
 
 /** All files except the certificate and its key, by name. A missing password is generated. */

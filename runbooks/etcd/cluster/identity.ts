@@ -143,7 +143,7 @@ export const distinctVoters = async (members: Member[]): Promise<Member[]> =>
 export const countClusters = async (state: ClusterState): Promise<number> => {
   if (state.members.every(member => member.hasManagedUnit || !member.isActive))
     return clustersOf(state).length
-  const cluster = { ...state, adopting: true }
+  const cluster = { ...state, runState: { ...state.runState, adopting: true } }
   const members = state.members.map(member => ({ ...member, cluster }))
   // The unmanaged etcd has its own finding, also if its settings cannot be read.
   return clustersOf(await inspect({ ...cluster, members }).catch(() => state)).length

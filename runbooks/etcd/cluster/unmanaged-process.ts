@@ -74,7 +74,7 @@ const requirePath = ({ name }: Host, path: string): string => {
  * @throws Problem exit 5 if its configuration file is unreadable, or if it has an unusual path
  */
 export const unmanagedProcess = async (host: Host): Promise<UnmanagedProcess | undefined> => {
-  if (!host.cluster.adopting || (await isManaged(host, unitFile))) return
+  if (!host.cluster.runState.adopting || (await isManaged(host, unitFile))) return
   const output = await host.output(sh`describe_process ${UNIT}`)
   if (!output) return
   const values = (key: string) => linesAfter(output, `${key} `)

@@ -11,7 +11,7 @@ export const withDownMembers = (members: Member[]): Member[] =>
 
 /** The repair that needs no diagnosis. */
 export const lastResort = (member: Member, quorum: Quorum): Advice => {
-  if (!canBeReplaced([member], quorum) || member.cluster.adopting) return
+  if (!canBeReplaced([member], quorum) || member.cluster.runState.adopting) return
   // New data does not repair the network.
   const cut = cutOffFrom(member.name, quorum)
   if (healthyWithout([member], quorum).every(({ name }) => cut.includes(name))) return

@@ -3,7 +3,7 @@ import { basename, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { nearest } from '../../../lib/errors/did-you-mean.ts'
 import { runbookCommand, usage, warning } from '../../../lib/errors/problem.ts'
-import { attempt } from '../../../lib/util/functions.ts'
+import { attempt, deepFreeze } from '../../../lib/util/functions.ts'
 import { command, quote } from '../../../lib/util/quote.ts'
 import { checkFleet } from './checks/fleet.ts'
 import { NODE_CHECKS } from './checks/nodes.ts'
@@ -46,7 +46,7 @@ export const read = (text: string, file: string): ClusterSpec[] => {
       check(cluster, reporterFor(cluster, source))
   checkFleet(all, source)
   throwIfInvalid(source)
-  return all
+  return deepFreeze(all)
 }
 
 const MAX_BYTES = 4_000_000
@@ -83,14 +83,14 @@ const readText = (file: string): string => {
 }
 
 /**
- * Reads and validates an inventory. Returns its clusters in the order of the file.
+ * Reads and validates an inventory. Returns its clusters in the order of the file, frozen.
  * @throws Problem exit 2 with the line and column of each error
  */
 export const load = (file: string): ClusterSpec[] => {
   const clusters = read(readText(file), file)
-  const isOpen = `${file} can be changed by other users, who could then run commands on the hosts`
-  if (statSync(file).mode & 0o022)
-    for (const { warnings } of clusters)
-      warnings.unshift(warning(isOpen, { next: command`chmod go-w ${file}` }))
-  return clusters
+  if (!(statSync(file).mode & 0o022)) return clusters
+  const isOpen = warning(`${file} can be changed by other users, who could then run commands on the hosts`, {
+    next: command`chmod go-w ${file}`,
+  })
+  return deepFreeze(clusters.map(cluster => ({ ...cluster, warnings: [isOpen, ...cluster.warnings] })))
 }

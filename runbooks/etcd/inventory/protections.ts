@@ -1,7 +1,6 @@
 import { stopIf } from '../../../lib/errors/problem.ts'
 import { compare, type ResourcesOf } from '../../../lib/steps/ensure.ts'
-import type { FactCache } from '../../../lib/steps/facts.ts'
-import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, onAll } from '../../../lib/steps/host.ts'
 import { type Loss, notEnding, UNCONFIRMED } from '../../../lib/steps/losses.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 
@@ -12,13 +11,10 @@ export const METRICS = 'the metrics for Prometheus (monitoring.from)'
 export const VIRTUAL_IP = 'the virtual IP (virtualAddress)'
 export const LOAD_BALANCERS = 'a load balancer (loadBalancers)'
 
-type Cluster = { facts: FactCache }
 type Found = { host: Pick<Host, 'name'>; losses: Loss[] }
 
-const decisions = new WeakMap<FactCache, Map<string, 'ended' | 'kept'>>()
-
 /** The result of `mayEnd` for this protection, if this run has called it. */
-export const decisionOn = ({ facts }: Cluster, item: string) => decisions.get(facts)?.get(item)
+export const decisionOn = ({ runState }: Cluster, item: string) => runState.protections.get(item)
 
 /** Whether the run applies the inventory. In a repair, an upgrade or a new start, the cluster's name confirms something else. */
 function appliesInventory({ name, options }: Run) {
@@ -56,14 +52,13 @@ export async function mayEnd(run: Run, found: Found[], mayAsk = appliesInventory
         return false
       },
     ))
-  const decided = decisions.getOrInsert(cluster.facts, new Map())
-  for (const item of items) decided.set(item, isEnded ? 'ended' : 'kept')
+  for (const item of items) cluster.runState.protections.set(item, isEnded ? 'ended' : 'kept')
   if (!isEnded) run.finally(refuseIfKept)
   return isEnded
 }
 
 function refuseIfKept({ cluster }: Run) {
-  const kept = [...decisions.get(cluster.facts)!].flatMap(([item, decision]) =>
+  const kept = [...cluster.runState.protections].flatMap(([item, decision]) =>
     decision === 'kept' ? item : [],
   )
   return stopIf(

@@ -6,6 +6,7 @@ import { shareScreen } from '../../../lib/output/screen.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
 import { selectClusters } from '../inventory/cluster.ts'
 import { load } from '../inventory/load.ts'
+import { forRun } from '../inventory/run-state.ts'
 import { locateHelp } from './command-name.ts'
 import { help, version } from './help.ts'
 import { refuseOptionsOfNpm } from './npm-options.ts'
@@ -52,7 +53,8 @@ export const main = async (runbook: Runbook | LocalRunbook, words: string[]): Pr
     refuseOptionsOfNpm(runbook, options)
     if ('runLocally' in runbook) return await runbook.runLocally(options, words)
     if (runbook.ownFile) shareProcess(runbook, words, options)
-    const clusters = runbook.clusters?.(options) ?? selectClusters(load(options.hosts), options.cluster)
+    const chosen = runbook.clusters?.(options) ?? selectClusters(load(options.hosts), options.cluster)
+    const clusters = chosen.map(forRun)
     const run = { runbook, options, words, login: {}, records: 50 + clusters.length }
     const [cluster, another] = clusters
     if (!cluster || another) return await runOnClusters(run, clusters)

@@ -83,9 +83,8 @@ export async function pendingRelease(
 
 /** Replaces `etcd.version` for the rest of the run. */
 export function useRelease({ cluster }: Run, version: string): void {
-  const { etcd, install, hasDefaultVersion } = cluster
   // With a new default, the inventory is unchanged. So its checksum still belongs to the release of the members.
-  cluster.etcd = { ...etcd, version, sha256: hasDefaultVersion ? etcd.sha256 : {} }
-  cluster.install = { ...install, packageVersion: undefined }
+  cluster.override('etcd', cluster.hasDefaultVersion ? { version } : { version, sha256: {} })
+  cluster.override('install', { packageVersion: undefined })
   cluster.facts.clear()
 }

@@ -5,7 +5,8 @@ import { type Problem, toProblem } from '../../../lib/errors/problem.ts'
 import { emitter, jsonLines } from '../../../lib/output/events.ts'
 import { countChanges } from '../../../lib/steps/progress.ts'
 import { limiter } from '../../../lib/util/functions.ts'
-import { type ClusterSpec, limitHosts } from '../inventory/cluster.ts'
+import { limitHosts } from '../inventory/cluster.ts'
+import type { RunSpec } from '../inventory/run-state.ts'
 import { sharedTerminal } from './clusters-table.ts'
 import { type Invocation, NO_COUNTS, prepare, runOnCluster } from './run-cluster.ts'
 
@@ -13,7 +14,7 @@ import { type Invocation, NO_COUNTS, prepare, runOnCluster } from './run-cluster
 const PARALLEL_CLUSTERS = 10
 
 /** Runs a runbook on several clusters in parallel. A failure in one cluster does not stop the other clusters. */
-export const runOnClusters = async (run: Invocation, clusters: ClusterSpec[]): Promise<ExitCode> => {
+export const runOnClusters = async (run: Invocation, clusters: RunSpec[]): Promise<ExitCode> => {
   const { runbook, options } = run
   const started = performance.now()
   // These throw if an option is wrong for any cluster.
@@ -21,7 +22,7 @@ export const runOnClusters = async (run: Invocation, clusters: ClusterSpec[]): P
     prompter(options, cluster.name)
     limitHosts(cluster, options.limit)
   }
-  const problems = new Map<ClusterSpec, Problem>()
+  const problems = new Map<RunSpec, Problem>()
   for (const cluster of clusters)
     await prepare(runbook, cluster, options).catch(error => problems.set(cluster, toProblem(error, runbook)))
   const [first] = problems.values()
@@ -35,7 +36,7 @@ export const runOnClusters = async (run: Invocation, clusters: ClusterSpec[]): P
   const stopping = interrupts(screen.say)
   stopping.busy('the running clusters', 300)
   const turn = limiter(PARALLEL_CLUSTERS)
-  const runNext = async (cluster: ClusterSpec) => {
+  const runNext = async (cluster: RunSpec) => {
     const shared = screen.one(cluster.name)
     if (stopping.isAsked())
       return { ...NO_COUNTS, row: { ...shared.row(EXIT.interrupted), news: ['not started'] } }

@@ -23,6 +23,6 @@ export async function removeEntry(peer: Host, { id }: ListedMember, { planned, o
       next: runbookCommand('status'),
     })
   })
-  const etcdctl = etcdctlAt(cluster.oldClusterUrl)
+  const etcdctl = etcdctlAt(cluster.runState.oldClusterUrl)
   await peer.change(onFailure)`retry_unless 'member not found' ${etcdctl} member remove ${id}`
 }

@@ -12,7 +12,7 @@ const MANAGED_BINARY = /(\/3\.\d+\.\d+|^\/usr\/bin)\/etcd\w*$/
 /** The unit of an unmanaged etcd may start this path, so its program cannot be moved away. 17-adopt keeps it as .before. */
 export const binaryLink = (path: string, target: string) => async (host: Host) => {
   const change = await link(path, target, MANAGED_BINARY)(host)
-  return change && host.cluster.adopting ? { ...change, refusalWithoutAdopt: undefined } : change
+  return change && host.cluster.runState.adopting ? { ...change, refusalWithoutAdopt: undefined } : change
 }
 
 const noLink =

@@ -37,6 +37,6 @@ function reasonToPostpone({ hasProcess, style, cluster }: Member) {
 
 /** The unit of an empty member of an existing cluster is enabled after its promotion, by 11-members or 16-move. */
 export function enabledUnlessJoining({ hasData, cluster }: Member, enable: Script): Resource {
-  const isJoining = !hasData && (cluster.oldClusterUrl || cluster.members.some(isInFormedCluster))
+  const isJoining = !hasData && (cluster.runState.oldClusterUrl || cluster.members.some(isInFormedCluster))
   return unit(UNIT, isJoining ? undefined : enable)
 }

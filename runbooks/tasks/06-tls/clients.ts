@@ -11,7 +11,7 @@ import { hasHaproxy } from '../../etcd/network/haproxy.ts'
 
 export async function switchHealthChecksToTls({ cluster, loadBalancers, options, rolling }: Run) {
   // A dry run has changed no member, but its later steps must show the files for TLS.
-  cluster.isTlsPlanned = options.dryRun
+  cluster.runState.isTlsPlanned = options.dryRun
   const hosts = await hostsWhere(loadBalancers, hasHaproxy)
   await rolling('Switch the health checks to TLS', hosts, haproxySettings, haproxyService)
 }
@@ -19,7 +19,7 @@ export async function switchHealthChecksToTls({ cluster, loadBalancers, options,
 /** The member's phase, or the phase that a dry run has planned. */
 export async function currentPhase(host: Host) {
   const { cluster, tlsPhase = 'tls' } = await inspectMember(host)
-  return cluster.isTlsPlanned ? 'tls' : tlsPhase
+  return cluster.runState.isTlsPlanned ? 'tls' : tlsPhase
 }
 
 /**

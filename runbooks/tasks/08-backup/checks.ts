@@ -19,10 +19,11 @@ import { inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { backupDirectory } from '../../etcd/inventory/paths.ts'
+import type { RunSpec } from '../../etcd/inventory/run-state.ts'
 import { readProvidedCertificates } from '../../etcd/pki/provided.ts'
 
 /** Provided certificates decide which address the backup program connects to. @throws Problem exit 2 */
-export async function checkLocalFiles(cluster: ClusterSpec, options: Options) {
+export async function checkLocalFiles(cluster: RunSpec, options: Options) {
   readProvidedCertificates(cluster)
   await ensureKnownHosts(cluster, options)
   if (cluster.backup.elsewhere) credentialFiles(cluster.backup.elsewhere)

@@ -59,7 +59,10 @@ async function stepsForClients(run: RestoreRun, members: Host[], clients: Client
     absent.length > 0 && mustStayOff(absent),
     problems.map(({ details }) => details.next),
     // The load balancers and the backups do not know new machines yet.
-    options.own.has('set-up') && !absent.length && cluster.restoredPhase !== 'plain' && runbookCommand('all'),
+    options.own.has('set-up') &&
+      !absent.length &&
+      cluster.runState.restoredPhase !== 'plain' &&
+      runbookCommand('all'),
     !warnings.length && [runbookCommand('status'), runbookCommand('08-backup', '--now', limit)],
     steps,
   ]

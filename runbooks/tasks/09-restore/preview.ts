@@ -122,7 +122,8 @@ const SCHEMES = {
 }
 
 /** How clients reach the restored cluster. Undefined if the members keep their settings. */
-export const schemeSentence = ({ restoredPhase }: Cluster) => restoredPhase && SCHEMES[restoredPhase]
+export const schemeSentence = ({ runState: { restoredPhase } }: Cluster) =>
+  restoredPhase && SCHEMES[restoredPhase]
 
 /** What the operator confirms with the cluster's name. */
 export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Promise<string> {
@@ -139,7 +140,7 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
     `${names(includedMembers(run))} will stop, and start with the keys of the snapshot.`,
     (saved.keys ?? 0) > MANY_KEYS &&
       'Clients get no answer while etcd loads the keys: 30 to 60 s for five million. --rehearse measures that time.',
-    run.cluster.restoredPhase && `${schemeSentence(run.cluster)}.`,
+    run.cluster.runState.restoredPhase && `${schemeSentence(run.cluster)}.`,
     'The cluster loses all later writes.',
     absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
   ]

@@ -45,7 +45,7 @@ export async function addMembers(run: Run, agreed: Host[]) {
     if (!servingPeers(member).length) return
     if (!joinProgress(member).emptied) {
       const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
-      const again = cluster.oldClusterUrl ? '16-move.ts' : '11-members.ts'
+      const again = cluster.runState.oldClusterUrl ? '16-move.ts' : '11-members.ts'
       const marker: Marker = { format: 1, again, stage: 'stopping', timestamp }
       await emptyDataDirectory(run, host, marker, () => recheck(cluster, () => cannotJoin(host)))
     }
@@ -98,7 +98,7 @@ export async function emptyDataDirectory(
 async function addLearner({ cluster, members, change }: Run, host: Host, peer: Host) {
   const { name } = host
   const url = joiningUrl(await inspectMember(host))
-  const etcdctl = etcdctlAt(cluster.oldClusterUrl)
+  const etcdctl = etcdctlAt(cluster.runState.oldClusterUrl)
   const onFailure = {
     state: `${name} is stopped and has not joined. etcd adds a member only while all voting members are connected`,
     next: ['fix the cause, then run this again. To see whether a member is down:', runbookCommand('status')],
@@ -112,7 +112,7 @@ async function addLearner({ cluster, members, change }: Run, host: Host, peer: H
       await removeEntry(peer, entry, { planned: await joiningMembers(members), onFailure })
     await peer.change(onFailure)`
       retry_unless 'Peer URLs already exists' ${etcdctl} member add ${name} --peer-urls=${url} --learner
-      until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url} ${cluster.oldClusterUrl ? etcdctl : []}`
+      until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url} ${cluster.runState.oldClusterUrl ? etcdctl : []}`
   }
   await change(`Add ${name} as a learner`, [peer], add)
 }

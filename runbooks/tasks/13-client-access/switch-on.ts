@@ -56,14 +56,14 @@ export async function askAndSwitchOn(run: Run<'clients-updated' | 'revoke-unlist
     wouldGiveHostAUser(run, member),
     wouldBeLockedOut(member, isUpdated),
   ]
-  cluster.isAuthPlanned = true
+  cluster.runState.isAuthPlanned = true
   try {
     await changeCredentials(run, {
       issue: () => ask(run, member, found),
       end: { waitsFor: 'all', state: STILL_OFF, work: () => switchOn(run, member, notReady) },
     })
   } catch (error) {
-    cluster.isAuthPlanned = false
+    cluster.runState.isAuthPlanned = false
     unlessInterrupted(error)
     if (!options.dryRun && (await clusterHasAuth(cluster)) === false)
       await changeCredentials(run, { issue: async () => {} })

@@ -18,9 +18,9 @@ import { inventoryQuota, overQuota, quotaValue } from '../../etcd/cluster/quota.
 import { type ClusterState, etcdctlAt } from '../../etcd/cluster/state.ts'
 import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
 import { quotaLimit } from '../../etcd/config/etcd-yaml.ts'
-import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { moveMarker } from '../../etcd/inventory/paths.ts'
 import { minor } from '../../etcd/inventory/releases.ts'
+import type { RunSpec } from '../../etcd/inventory/run-state.ts'
 import { allowedPeerNames } from '../../etcd/pki/allowed-peer-names.ts'
 
 // A new machine asks the old members on their client ports. 16-move never logs in to their hosts.
@@ -34,9 +34,9 @@ export const requireUrl = (url = ''): string => {
 }
 
 /** @throws Problem exit 2 for settings with which old and new members would reject each other */
-export const requireMoveSettings = (cluster: ClusterSpec): void => {
+export const requireMoveSettings = (cluster: RunSpec): void => {
   const { from, clientCa, peerCa } = cluster.pki
-  if (cluster.oldClusterUrl!.startsWith('https:') && !from && !(clientCa && peerCa))
+  if (cluster.runState.oldClusterUrl!.startsWith('https:') && !from && !(clientCa && peerCa))
     throw usage('the new members need certificates that the old members accept', {
       next: 'set pki.clientCa and pki.peerCa. kubeadm has one CA for both, in /etc/kubernetes/pki/etcd',
     })
@@ -50,7 +50,7 @@ const isLocal = (url: string) => /^(localhost$|127\.|0\.0\.0\.0$|::1?$)/.test(ho
 
 /** This check needs no etcdctl, so it works before the new machines are prepared. */
 export const closedClientPort = async ({ name, cluster, output }: Host): Promise<Problem | undefined> => {
-  const url = cluster.oldClusterUrl!
+  const url = cluster.runState.oldClusterUrl!
   const answer = (await output(sh`probe_ports ${probeTarget(url)}`)) ?? ''
   if (!isLocal(url) && !/ (refused|filtered)$/.test(answer)) return
   const failure = answer.endsWith('refused') ? 'the connection was refused' : 'there was no answer'
@@ -66,7 +66,7 @@ export const closedClientPort = async ({ name, cluster, output }: Host): Promise
 
 const asker = ({ members }: ClusterState) => reachable(members)[0]!
 
-const statusAt = async (cluster: ClusterState, url = cluster.oldClusterUrl) => {
+const statusAt = async (cluster: ClusterState, url = cluster.runState.oldClusterUrl) => {
   const etcdctl = etcdctlAt(url)
   const status = readEndpointStatus(await asker(cluster).output(sh`${etcdctl} endpoint status -w json`))
   const because = status && wrongAnswerIn(status.version, status.memberId)
@@ -80,7 +80,8 @@ const statusAt = async (cluster: ClusterState, url = cluster.oldClusterUrl) => {
 
 /** --from is not an old member, the new machines have a cluster of their own, or an old member does not serve. */
 export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem | undefined> => {
-  const { oldClusterUrl, members, lists } = cluster
+  const { members, lists } = cluster
+  const { oldClusterUrl } = cluster.runState
   const old = unlistedMembers(cluster)
   const etcdctl = etcdctlAt(oldClusterUrl)
   const login = await asker(cluster).output(sh`${etcdctl} role list 2>&1 >/dev/null || :`)
@@ -126,7 +127,7 @@ export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem
 
 /** By default, etcd advertises localhost. A learner would then be added, but could never start. */
 const unusableUrl = (
-  { oldClusterUrl = '' }: ClusterState,
+  { runState: { oldClusterUrl = '' } }: ClusterState,
   { id, name, peerUrls, clientUrls }: ListedMember,
 ) => {
   const urls = [...peerUrls, ...clientUrls]

@@ -23,7 +23,13 @@ export const beforeMove = (v2 = 'none', style?: 'flags', clientPort = 'open') =>
   }
   const pki = { ...w.cluster.pki, guardPeers: false }
   const etcd = { ...w.cluster.etcd, ...(style && { style }) }
-  const inventory = { ...w.cluster, etcd, members, pki, oldClusterUrl: 'https://10.0.0.11:2379' }
+  const inventory = {
+    ...w.cluster,
+    etcd,
+    members,
+    pki,
+    runState: { oldClusterUrl: 'https://10.0.0.11:2379' },
+  }
   const alone: typeof move = { ...move, script: run => move.script({ ...run, include: async () => {} }) }
   return { ...w, inventory, move: (words: string[]) => w.run(alone, words, inventory) }
 }

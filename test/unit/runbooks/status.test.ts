@@ -23,6 +23,7 @@ import {
 } from '../etcd/health/status/fixture.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { fakeConnection } from '../simulation/fake-hosts.ts'
+import { runSpecOf } from '../simulation/run-spec.ts'
 
 const END = { event: 'end', exit: 0, changed: 0, failed: 0, ok: 0, hosts: 4, ms: 61_000 } as const
 
@@ -48,7 +49,7 @@ const output = async (hosts: Hosts, ...words: string[]) => {
   const operator = { options, emit, interrupts, prompts: prompter(options, 'demo'), ctrlC: ctrlC.signal }
   const run = await openRun(
     status,
-    demo,
+    runSpecOf(demo),
     host => reconnectable(() => logIn(host), 90),
     operator,
     trackProgress(emit),

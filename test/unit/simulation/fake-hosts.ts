@@ -3,7 +3,8 @@ import type { File } from '../../../lib/ssh/batch.ts'
 import type { Connection } from '../../../lib/ssh/connection.ts'
 import { connectCluster } from '../../../lib/steps/connect.ts'
 import { factCache } from '../../../lib/steps/facts.ts'
-import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import type { HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { runSpecOf, type TestSpec } from './run-spec.ts'
 
 /** An empty file that belongs to root. */
 export const FILE: File = { type: 'file', mode: '0644', owner: 'root', group: 'root', size: 0, modified: 0 }
@@ -36,5 +37,6 @@ export const fakeConnection = ({ name }: HostSpec, answerer: Answerer): Connecti
 }
 
 /** A cluster whose hosts give fixed answers. */
-export const fakeCluster = async (spec: ClusterSpec, answererOf: (host: HostSpec) => Answerer) =>
-  (await connectCluster(spec, async host => fakeConnection(host, answererOf(host)), factCache())).cluster
+export const fakeCluster = async (spec: TestSpec, answererOf: (host: HostSpec) => Answerer) =>
+  (await connectCluster(runSpecOf(spec), async host => fakeConnection(host, answererOf(host)), factCache()))
+    .cluster

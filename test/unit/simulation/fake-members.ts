@@ -5,6 +5,7 @@ import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { dataDirectory, revokedFile } from '../../../runbooks/etcd/inventory/paths.ts'
 import { encodeCrl as listWith } from '../../../runbooks/etcd/pki/crl.ts'
 import { FILE, fakeCluster } from './fake-hosts.ts'
+import type { TestSpec } from './run-spec.ts'
 
 /** The answers of a fake host. Anything that is not listed does not exist. */
 export type Answers = {
@@ -33,7 +34,7 @@ const answerOf = ({ texts = {}, files = {}, unit = {}, outputs = {} }: Answers, 
 
 /** Inspects a cluster whose members answer like this, in the order of the inventory, and passes it to `read`. */
 export const asked = async <T>(
-  cluster: ClusterSpec,
+  cluster: TestSpec,
   answers: Answers[],
   read: (state: ClusterState) => T,
 ): Promise<Awaited<T>> => {

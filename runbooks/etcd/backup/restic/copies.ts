@@ -1,5 +1,4 @@
 import { failed, type Problem, toProblem } from '../../../../lib/errors/problem.ts'
-import type { FactCache } from '../../../../lib/steps/facts.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
@@ -30,11 +29,16 @@ const list = async (cluster: Cluster): Promise<Listing> => {
   }
 }
 
-const listings = new WeakMap<FactCache, Promise<Listing>>()
+declare module '../../inventory/run-state.ts' {
+  interface RunState {
+    /** The answer of `copiesElsewhere`. */
+    resticListing?: Promise<Listing>
+  }
+}
 
 /** The copies in `backup.elsewhere`, read once in a run. It never throws, so other backups stay usable. */
 export const copiesElsewhere = (cluster: Cluster): Promise<Listing> =>
-  listings.getOrInsertComputed(cluster.facts, () => list(cluster))
+  (cluster.runState.resticListing ??= list(cluster))
 
 /** The backups on the members, then those on this machine, then the copies in restic, which can take 30 s. */
 export const allBackups = async (cluster: Cluster, withCopies = true): Promise<Backup[]> => [

@@ -8,7 +8,7 @@ import { type HostKey, scanKeys, trustedKeys } from '../../../../lib/ssh/known-h
 import { SHOW_FINGERPRINTS } from '../../../../lib/ssh/login-errors.ts'
 import type { SshTarget } from '../../../../lib/ssh/target.ts'
 import { command } from '../../../../lib/util/quote.ts'
-import type { ClusterSpec } from '../../inventory/cluster.ts'
+import type { RunSpec } from '../../inventory/run-state.ts'
 import { type Elsewhere, sftpServer } from '../../inventory/schema/elsewhere.ts'
 import { repositoriesOf } from './credentials.ts'
 import {
@@ -126,15 +126,16 @@ export const missingKnownHosts = async (repositories: Elsewhere[], trust: Trust 
 }
 
 /** For the `prepare` of a runbook that opens the repositories. A dry run uses temporary files. */
-export const ensureKnownHosts = async (cluster: ClusterSpec, { dryRun }: Pick<Options, 'dryRun'>) => {
-  const { elsewhere } = cluster.backup
+export const ensureKnownHosts = async (cluster: RunSpec, { dryRun }: Pick<Options, 'dryRun'>) => {
   // A clone without the password needs a copy of secrets/, and no question.
   const usable = repositoriesOf(cluster).filter(({ passwordFile }) => existsSync(passwordFile))
   for (const file of await missingKnownHosts(usable)) {
     const path = dryRun ? join(scratchDirectory(), basename(file.path)) : file.path
     createFiles([{ ...file, path }])
-    for (const section of [elsewhere, elsewhere?.pki])
-      if (section?.knownHostsFile === file.path) section.knownHostsFile = path
+    const moved = <Section extends { knownHostsFile?: string }>(section: Section): Section =>
+      section.knownHostsFile === file.path ? { ...section, knownHostsFile: path } : section
+    const elsewhere = moved(cluster.backup.elsewhere!)
+    cluster.override('backup', { elsewhere: { ...elsewhere, pki: elsewhere.pki && moved(elsewhere.pki) } })
     console.error(`${dryRun ? 'Would create' : 'Created'} ${shown(file.path)}, which ${file.about}`)
   }
 }

@@ -180,10 +180,10 @@ async function deliverFolder(run: Run, folder: ClientFolder, options: Options, r
 async function deliverInPasses(run: Run, folder: ClientFolder, options: Options, revoked: Set<string>) {
   const { cluster } = run
   const { askToEdit, afterDelivery } = programOf(folder)
-  const answer = cluster.editsEndpoints
-  cluster.editsEndpoints = false
+  const answer = cluster.runState.editsEndpoints
+  cluster.runState.editsEndpoints = false
   let result = await deliverFolder(run, folder, options, revoked).finally(() => {
-    cluster.editsEndpoints = answer
+    cluster.runState.editsEndpoints = answer
   })
   if (result.hasStopped || options.ending?.some(({ user }) => user === folder.user)) return result
 
@@ -196,8 +196,12 @@ async function deliverInPasses(run: Run, folder: ClientFolder, options: Options,
   return leftToDo ? { ...result, obstacles: [...result.obstacles, leftToDo] } : result
 }
 
-/** The result of each client in this run. By the facts, because each inspection copies the cluster. */
-const results = new WeakMap<Cluster['facts'], Map<string, Result>>()
+declare module '../../inventory/run-state.ts' {
+  interface RunState {
+    /** The result of each client, by its user. */
+    deliveries?: Map<string, Result>
+  }
+}
 
 /** One problem with the message, the cause and the advice of each node. */
 export const ofAllNodes = (all: Problem[], state?: string): Problem | undefined => {
@@ -215,7 +219,7 @@ export const ofAllNodes = (all: Problem[], state?: string): Problem | undefined 
 
 /** All that the deliveries of this run have left undone. */
 export const undelivered = (cluster: Cluster): Problem | undefined => {
-  const all = [...(results.get(cluster.facts)?.values() ?? [])]
+  const all = [...(cluster.runState.deliveries?.values() ?? [])]
   const failures = all.flatMap(one => one.failures)
   const states = [...new Set(failures.flatMap(({ details }) => details.state ?? []))].join('; ')
   return ofAllNodes(
@@ -227,19 +231,19 @@ export const undelivered = (cluster: Cluster): Problem | undefined => {
 /** The failure at which the delivery of one of these folders has stopped. */
 export const stoppedDelivery = (cluster: Cluster, folders: ClientFolder[]): Problem | undefined =>
   folders
-    .map(({ user }) => results.get(cluster.facts)?.get(user))
+    .map(({ user }) => cluster.runState.deliveries?.get(user))
     .find(result => result?.hasStopped)
     ?.failures.at(-1)
 
 /** Whether the client on this node works neither with its old files nor with its new files. */
 export const isBroken = ({ node, folder, delivery }: NodeState): boolean =>
   Boolean(
-    results.get(node.cluster.facts)?.get(folder.user)?.broken.includes(node.name) ||
+    node.cluster.runState.deliveries?.get(folder.user)?.broken.includes(node.name) ||
       (delivery?.isDown && !delivery.changes.length),
   )
 
 async function reportUndelivered({ cluster, report }: Run) {
-  for (const { obstacles } of results.get(cluster.facts)!.values()) {
+  for (const { obstacles } of cluster.runState.deliveries!.values()) {
     const notStarted = ofAllNodes(obstacles.filter(({ level }) => level === 'warn'))
     await report(notStarted && warning(notStarted.message, notStarted.details))
   }
@@ -249,7 +253,8 @@ async function reportUndelivered({ cluster, report }: Run) {
 /** Only for credentials.ts. A problem ends at most the delivery of its client, and fails the run after all other work. */
 export async function deliver(run: Run, folders: ClientFolder[], options: Options = {}): Promise<void> {
   const { cluster } = run
-  const known = results.getOrInsert(cluster.facts, new Map())
+  cluster.runState.deliveries ??= new Map()
+  const known = cluster.runState.deliveries
   // With nothing to do, all nodes share their round trips.
   const hasWork = (await readNodes(cluster, folders)).some(isOutdated)
   const revoked = new Set(hasWork ? revokedLocally(cluster) : [])

@@ -46,7 +46,7 @@ export const readDelivery = async (node: Host, folder: ClientFolder): Promise<De
     Promise.all(files.map(one => writerOf(node, one, layout.user))),
     usesOtherEtcd(node, folder, layout.endpoints),
   ])
-  if (other && !(other.kind === NEEDS_ADOPT && node.cluster.adoptsClients)) throw other
+  if (other && !(other.kind === NEEDS_ADOPT && node.cluster.runState.adoptsClients)) throw other
   const [ofFiles] = await Promise.all([
     Promise.all(files.map((one, at) => changeOf(node, one, writers[at], rollback))),
     stopIf(

@@ -5,7 +5,7 @@ import {
   runbookCommand,
   unlessInterrupted,
 } from '../../../../lib/errors/problem.ts'
-import type { Cluster, Host } from '../../../../lib/steps/host.ts'
+import type { Cluster } from '../../../../lib/steps/host.ts'
 import { inspect, serving } from '../../cluster/state.ts'
 import { type ClientFolder, secondUser, usesGateway } from '../access.ts'
 import { acceptsPassword } from '../passwords.ts'
@@ -51,17 +51,14 @@ const setUp = (message: string) =>
 export const passwordNotSet = ({ user }: ClientFolder): Problem =>
   setUp(`The user ${user} does not have the password in its folder yet`)
 
-/** The member that has last listed the users. By the facts, because each inspection copies the cluster. */
-const lastAsked = new WeakMap<Cluster['facts'], Host>()
-
 /** A certificate without a user would lock the client out. */
 export const missingUser = async (cluster: Cluster, { user, access }: ClientFolder) => {
   if (usesGateway(access)) return
   // Each delivery makes the run read the hosts again. A list of users needs quorum, so it saves an inspection of all members.
-  const last = lastAsked.get(cluster.facts)
+  const last = cluster.runState.lastAskedForUsers
   if (last && (await hasUser(last, user).catch(unlessInterrupted)) === true) return
   const { member, checksPasswords } = await readAuth(cluster)
-  lastAsked.set(cluster.facts, member)
+  cluster.runState.lastAskedForUsers = member
   if (!checksPasswords || member.wouldChange(`user ${user}`) || (await hasUser(member, user))) return
   return setUp(`Authentication is on, and etcd has no user ${user} yet`)
 }

@@ -7,6 +7,7 @@ import { linesOf, listed } from '../../../../lib/util/text.ts'
 import { HASH_RECORD } from '../../cluster/data-comparison.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
+import { newRunState } from '../../inventory/run-state.ts'
 import { fail, warn } from '../finding.ts'
 import { type ClusterReading, readCluster } from './read.ts'
 import type { Finding } from './table.ts'
@@ -18,8 +19,11 @@ type FailedRead = { host: Host; subject: string; problem: Problem }
 
 /** A copy of the cluster in which a failed read is recorded instead of thrown. */
 const tolerant = (original: Cluster, failures: FailedRead[]): Cluster => {
+  // Each reading starts again: it lists the copies in restic, and knows no decision of the run.
+  const { adopting, oldClusterUrl } = original.runState
+  const runState = { ...newRunState(), adopting, oldClusterUrl }
   // With the original cache, a later `inspect` would get the incomplete facts.
-  const cluster = { ...original, facts: factCache() }
+  const cluster = { ...original, runState, facts: factCache() }
   const copy = (host: Host): Host => {
     const record = (subject: Script | string) => (problem: unknown) => {
       if (!(problem instanceof Problem) || problem.exit === EXIT.unreachable) throw problem

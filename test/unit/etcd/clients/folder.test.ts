@@ -8,6 +8,7 @@ import clientAccess from '../../../../runbooks/13-client-access.ts'
 import { clientFolders, moveToRevoked } from '../../../../runbooks/etcd/clients/access.ts'
 import { ensureClientFolders, prepareClients } from '../../../../runbooks/etcd/clients/folder.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { certificatesIn, inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { faultsOf } from '../../../../runbooks/etcd/pki/validity.ts'
@@ -135,7 +136,7 @@ test(
     const { certs, demo } = providedCertificates()
     const access = { 'team-a': { write: [], read: ['/it’s/'], all: false } }
     const site = () => ({ ...demo(), etcd, haproxy, access, authentication: true })
-    const prepare = async () => clientAccess.prepare!(site(), parseOptions([]), prompts)
+    const prepare = async () => clientAccess.prepare!(forRun(site()), parseOptions([]), prompts)
     await assert.rejects(prepare, { exit: 2, message: /no file for the client certificate of team-a/ })
     certs.client('team-a', { subject: '/CN=other' })
     await assert.rejects(prepare, {

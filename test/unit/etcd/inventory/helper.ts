@@ -2,9 +2,10 @@ import assert from 'node:assert/strict'
 import { Problem } from '../../../../lib/errors/problem.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { read } from '../../../../runbooks/etcd/inventory/load.ts'
+import { editable } from '../../simulation/run-spec.ts'
 
 /** Loads a text as if it were ./hosts.yaml. */
-export const loaded = (text: string): ClusterSpec[] => read(text, 'hosts.yaml')
+export const loaded = (text: string): ClusterSpec[] => editable(read(text, 'hosts.yaml'))
 
 /** The message of the usage error that `work` throws, or ''. Any other error fails the test. */
 export const usageError = (work: () => unknown): string => {

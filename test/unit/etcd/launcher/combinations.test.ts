@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { infoOption, optionsOf, parseOptions } from '../../../../lib/cli/options.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
 import { cluster, loadBalancer } from '../../simulation/cluster-spec.ts'
@@ -12,7 +13,7 @@ const validate = async (line: string) => {
   const [number, ...words] = line.split(' ')
   const runbook = all.find(one => one.number === number)!
   const demo = { ...cluster(), loadBalancers: [loadBalancer('lb1', '10.0.0.21')] }
-  await prepare(runbook, demo, parseOptions(words, runbook))
+  await prepare(runbook, forRun(demo), parseOptions(words, runbook))
 }
 
 const COMBINED = /cannot be combined/

@@ -12,6 +12,7 @@ import {
 } from '../../../../runbooks/etcd/health/status/certificates.ts'
 import { expiringClients } from '../../../../runbooks/etcd/health/status/clients.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { caPaths, loadCa } from '../../../../runbooks/etcd/pki/ca.ts'
 import {
   activateNextCa,
@@ -37,14 +38,14 @@ const inDays = (days: number) => new Date(Date.now() + days * DAY)
 const inventory = (settings: Partial<ClusterSpec['pki']>, ...lines: string[]) => {
   const demo = loaded(withLines(...lines))[0]!
   Object.assign(demo.pki, { directory: temporaryFolder(), guardPeers: false, leafDays: 90, ...settings })
-  demo.warnings = []
   return demo
 }
 
 /** What 05-pki prints before it contacts a host. */
 const warningsOf = async (demo: ClusterSpec) => {
-  await pki.prepare!(demo, { own: new Map() } as never, NO_PROMPTS as never)
-  return demo.warnings.map(({ message }) => message).join('\n')
+  const spec = forRun(demo)
+  await pki.prepare!(spec, { own: new Map() } as never, NO_PROMPTS as never)
+  return spec.runState.warnings.map(({ message }) => message).join('\n')
 }
 
 const expiryWarningsOf = async (demo: ClusterSpec) =>

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { render, sh } from '../../../../lib/steps/script.ts'
 import { keyPair } from '../../../../runbooks/etcd/pki/host-certificates.ts'
 import { newKey } from '../../../../runbooks/etcd/pki/keys.ts'
+import type { TestSpec } from '../../simulation/run-spec.ts'
 import { call, mine, sandbox } from '../../simulation/sandbox.ts'
 import { cluster, memberWith, uploadsOf } from './fixtures.ts'
 
@@ -150,10 +151,10 @@ test('killed anywhere, certificate and key always belong together, and a rerun f
 })
 
 test('a real directory in place of the link is kept as .before, with --adopt or in 17-adopt', async () => {
-  const changeIn = async (spec: typeof demo) =>
+  const changeIn = async (spec: TestSpec) =>
     (await pair()(await memberWith(spec, { [`file ${DIRECTORY}`]: { type: 'directory' } })))!
   const change = await changeIn(demo)
   assert.match(render(change.script!).text, /^keep_before \S+\/server\s+put_pair/)
   assert.match(change.refusalWithoutAdopt!.message, /is a directory that these runbooks did not put there/)
-  assert.equal((await changeIn({ ...demo, adopting: true })).refusalWithoutAdopt, undefined)
+  assert.equal((await changeIn({ ...demo, runState: { adopting: true } })).refusalWithoutAdopt, undefined)
 })

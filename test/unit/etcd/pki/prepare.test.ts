@@ -27,20 +27,19 @@ const withManagedCas = async (folder: string, caDays = 3650) => {
 
 test('a CA whose key is not here is refused before any host is contacted', async () => {
   const demo = await withManagedCas(temporaryFolder())
-  await prepare(demo)
-  assert.deepEqual(demo.warnings, [])
+  assert.deepEqual(await prepare(demo), [])
   rmSync(caPaths(demo, 'peer').key)
   await assert.rejects(prepare(demo), { exit: 2, message: /peer-ca\.key is missing/ })
 })
 
-test('missing CAs are not a problem', () => prepare(cluster(temporaryFolder())))
+test('missing CAs are not a problem', () => assert.doesNotReject(prepare(cluster(temporaryFolder()))))
 
 test('a CA that expires before its certificates causes a warning', async () => {
   const demo = await withManagedCas(temporaryFolder(), 100)
-  await prepare(demo)
-  assert.equal(demo.warnings.length, 2)
+  const warnings = await prepare(demo)
+  assert.equal(warnings.length, 2)
   assert.match(
-    demo.warnings[0]!.message,
+    warnings[0]!.message,
     /client-ca\.crt expires on .* The certificates from “demo etcd client CA .*” expire with it/,
   )
 })
@@ -166,17 +165,16 @@ test('a readable key and an expiring certificate cause warnings', needs('openssl
   const { certs, demo } = providedCertificates()
   certs.client('admin', { days: 12 })
   chmodSync(certs.at('etcd1-key.pem'), 0o644)
-  const cluster = demo()
-  await prepare(cluster)
+  const warnings = await prepare(demo())
   assert.match(
-    cluster.warnings.map(remarkOf).map(remarkText).join('\n'),
+    warnings.map(remarkOf).map(remarkText).join('\n'),
     /certs\/admin\.pem expires on .* Get a new certificate from ca/,
   )
   assert.match(
-    cluster.warnings.map(remarkOf).map(remarkText).join('\n'),
+    warnings.map(remarkOf).map(remarkText).join('\n'),
     /certs\/etcd1-key\.pem can be read by others .*\nchmod 600/,
   )
-  assert.equal(cluster.warnings.length, 2)
+  assert.equal(warnings.length, 2)
 })
 
 test(

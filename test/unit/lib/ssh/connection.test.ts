@@ -10,6 +10,7 @@ import { factCache } from '../../../../lib/steps/facts.ts'
 import { sh, upload, withCleanup } from '../../../../lib/steps/script.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { sudoLogProblem } from '../../../../runbooks/etcd/health/preflight/sudo-log.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { SHELL_FILES } from '../../../../runbooks/etcd/launcher/shell-files.ts'
 import { loaded } from '../../etcd/inventory/helper.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -17,7 +18,7 @@ import { CRASHES } from '../../simulation/crashes.ts'
 import { needs } from '../../simulation/needs.ts'
 import { localSsh } from './local-ssh.ts'
 
-const demo = loaded('clusters: { demo: { members: { etcd1: 10.0.0.11 } } }')[0]!
+const demo = forRun(loaded('clusters: { demo: { members: { etcd1: 10.0.0.11 } } }')[0]!)
 const library = { files: SHELL_FILES, variables: { CLIENT_PORT: 2379 } }
 const ssh = sshConnector(library, {}, () => {})
 const { skip } = needs('root')

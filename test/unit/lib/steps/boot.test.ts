@@ -4,13 +4,14 @@ import { failed, type Problem, unreachable } from '../../../../lib/errors/proble
 import { logInAfterBoot } from '../../../../lib/steps/boot.ts'
 import { connectCluster } from '../../../../lib/steps/connect.ts'
 import { factCache } from '../../../../lib/steps/facts.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { fakeConnection } from '../../simulation/fake-hosts.ts'
 
 const waitFor = async (problem: Problem) => {
   const spec = cluster()
   const connection = fakeConnection(spec.members[0]!, problem)
-  const { members } = (await connectCluster(spec, async () => connection, factCache())).cluster
+  const { members } = (await connectCluster(forRun(spec), async () => connection, factCache())).cluster
   return logInAfterBoot(members[0]!, connection, 'old', 0)
 }
 

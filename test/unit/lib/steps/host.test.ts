@@ -5,6 +5,7 @@ import type { Connection } from '../../../../lib/ssh/connection.ts'
 import { connectCluster } from '../../../../lib/steps/connect.ts'
 import type { FactCache } from '../../../../lib/steps/facts.ts'
 import { lastLines } from '../../../../lib/steps/host.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { CRASHES } from '../../simulation/crashes.ts'
 import { stubLog } from '../../simulation/journal.ts'
@@ -43,7 +44,11 @@ test('shell functions also cut the stack before they choose the last lines', asy
 
 test('a SIGKILL counts as a timeout only after the time is over', async () => {
   const run: Connection['run'] = async () => ({ code: 137, stdout: '', stderr: '' })
-  const connected = await connectCluster(cluster(), async () => ({ run }) as Connection, {} as FactCache)
+  const connected = await connectCluster(
+    forRun(cluster()),
+    async () => ({ run }) as Connection,
+    {} as FactCache,
+  )
   const because = (timeout: number) =>
     connected.cluster.members[0]!.$({ timeout })`etcdutl`.catch(error => error.details.because)
   assert.equal(await because(3600), 'it exited with code 137 (SIGKILL)')

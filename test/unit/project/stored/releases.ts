@@ -11,6 +11,7 @@ import { ROOT } from '../../../lab/paths.ts'
 import { simulateServices } from '../../etcd/network/fixture.ts'
 import { type Machine, put } from '../../simulation/machine.ts'
 import { nodeOutput } from '../../simulation/nodes.ts'
+import { editable } from '../../simulation/run-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 /** The versions that `npm run stored` has recorded, the oldest first. */
@@ -59,7 +60,7 @@ export const storedBy = (version: string, t: TestContext) => {
   t.after(() => clearInterval(clock))
   useRepositoriesIn(`${folder}/restic`, t)
 
-  const cluster = load(`${folder}/operator/hosts.yaml`)[0]!
+  const cluster = editable(load(`${folder}/operator/hosts.yaml`)[0]!)
   // The real script lists the real files.
   const list = ({ name }: HostSpec) => {
     const script = listManifests(cluster, `${folder}/hosts/${name}/var/backups/etcd/${cluster.name}`)

@@ -7,6 +7,7 @@ import { sh } from '../../../../lib/steps/script.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import upgrade from '../../../../runbooks/10-upgrade.ts'
 import { operationMarker, restoredMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -170,7 +171,7 @@ test('options that contradict --keys or --rehearse are refused', async () => {
     [upgrade, '--rehearse --back', /combined/],
     [upgrade, '--rehearse', /install.from: package/],
   ] as const)
-    await assert.rejects(async () => prepare(book, spec, parseOptions(words.split(' '), book)), {
+    await assert.rejects(async () => prepare(book, forRun(spec), parseOptions(words.split(' '), book)), {
       exit: 2,
       message,
     })

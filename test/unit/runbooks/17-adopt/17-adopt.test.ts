@@ -17,6 +17,7 @@ import { cluster } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
 import { killedRuns, moments } from '../../simulation/kill.ts'
 import { planOf } from '../../simulation/plan.ts'
+import type { TestSpec } from '../../simulation/run-spec.ts'
 import {
   DEBIAN,
   discovery,
@@ -185,8 +186,14 @@ const running = (setup: Setup, outputs = {}, version?: string): Answers => ({
   unit: { ActiveState: 'active', MainPID: '7' },
   outputs: { ...outputsOf(setup, 1, version), ...outputs },
 })
-const refusal = async (answers: Answers, check: (state: ClusterState) => Problems, spec = cluster()) => {
-  const problem = await asked({ adopting: true, ...spec }, [answers], state => firstFailure(check(state)))
+const refusal = async (
+  answers: Answers,
+  check: (state: ClusterState) => Problems,
+  spec: TestSpec = cluster(),
+) => {
+  const problem = await asked({ runState: { adopting: true }, ...spec }, [answers], state =>
+    firstFailure(check(state)),
+  )
   return problem
     ? [problem.message, problem.details.because, adviceText(problem.details.next)].join('\n')
     : ''
@@ -275,7 +282,7 @@ for (const [spec, setup, expected] of mismatches)
 test('an unmanaged member has no managed settings, so a new CA does not restart it', async () => {
   const answers = [{ ...running(KUBESPRAY), ...WITH_DATA }]
   assert.equal(
-    await asked({ ...cluster(), adopting: true }, answers, state => state.members[0]!.settings),
+    await asked({ ...cluster(), runState: { adopting: true } }, answers, state => state.members[0]!.settings),
     undefined,
   )
 })
@@ -284,7 +291,7 @@ test('a drop-in that starts the unmanaged etcd must move into the unit before it
   const dropIn = '\n== /etc/systemd/system/etcd.service.d/a.conf\nExecStart=/usr/bin/etcd --name=x\n'
   const answers = running(DEBIAN, { 'systemctl show -p Environment': dropIn })
   const advice = (adopting: boolean) =>
-    refusal(answers, state => conflictingSettings(state.members), { ...cluster(), adopting })
+    refusal(answers, state => conflictingSettings(state.members), { ...cluster(), runState: { adopting } })
   assert.match(await advice(true), /into the unit/)
   assert.match(await advice(false), /inventory/)
 })

@@ -232,7 +232,7 @@ test('an adoption warns if compaction stays off', async () => {
 test('other runbooks advise the adoption of a hand-made etcd at the managed paths', async () => {
   const w = unmanaged()
   for (const { name } of w.spec.members) w.write(name, `/var/lib/etcd/${name}.etcd/member`, 'data')
-  await assert.rejects(w.run(install, [], { ...w.spec, adopting: false }), ({ details }) =>
+  await assert.rejects(w.run(install, [], { ...w.spec, runState: {} }), ({ details }) =>
     adviceText(details.next).includes('17-adopt.ts --from'),
   )
   assert.deepEqual(w.log, [])

@@ -7,12 +7,14 @@ import { memoize } from '../../../../lib/util/functions.ts'
 import all from '../../../../runbooks/all.ts'
 import { hostsOf } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { read } from '../../../../runbooks/etcd/inventory/load.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { simulatedUsers } from '../../etcd/clients/site.ts'
 import { simulateServices } from '../../etcd/network/fixture.ts'
 import { providedCertificates } from '../../etcd/pki/openssl.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
+import { editable } from '../../simulation/run-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { contents, FUNCTIONS, outputOn, takeBackup } from './hosts.ts'
 import type { Row, Settings } from './rows.ts'
@@ -66,7 +68,7 @@ const inventoryIn = (folder: string, ...layers: Settings[]) => {
     }
     section[keys.at(-1)!] = structuredClone(value)
   }
-  const spec = read(JSON.stringify({ clusters: { demo } }), join(folder, 'hosts.yaml'))[0]!
+  const spec = editable(read(JSON.stringify({ clusters: { demo } }), join(folder, 'hosts.yaml'))[0]!)
   for (const host of hostsOf(spec)) host.machine = host.name
   return spec
 }
@@ -95,7 +97,7 @@ const setUp = memoize(async (given: string) => {
 
   /** Returns the number of changes. */
   const run = async (runbook: Runbook, edit?: Settings, ...words: string[]) => {
-    const spec = inventory(edit)
+    const spec = forRun(inventory(edit))
     await prepare(runbook, spec, parseOptions(words, runbook))
     return w.run(runbook, words, spec)
   }

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, existsSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { parseOptions } from '../../../../lib/cli/options.ts'
 import backup from '../../../../runbooks/08-backup.ts'
+import { repositoriesOf } from '../../../../runbooks/etcd/backup/restic/credentials.ts'
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { needs } from '../../simulation/needs.ts'
 import {
@@ -88,14 +90,18 @@ describe('The host key of the SFTP server', needs('ssh'), () => {
   })
 
   test('a run creates the missing file, but not in a dry run, and not for --yes', async () => {
-    const run = (...words: string[]) => prepare(backup, load('hosts.yaml')[0]!, parseOptions(words, backup))
+    const run = async (...words: string[]) => {
+      const cluster = forRun(load('hosts.yaml')[0]!)
+      await prepare(backup, cluster, parseOptions(words, backup))
+      return repositoriesOf(cluster).map(({ knownHostsFile }) => readFileSync(knownHostsFile!, 'utf8'))
+    }
     inventory(sftp())
     serve('store.invalid', `store.invalid ${first.key}\n`)
     await assert.rejects(run(), { exit: 2, message: /secrets\/restic is missing/ })
     for (const name of ['restic', 'sftp']) write(`secrets/${name}`, 'secret')
     await assert.rejects(run('--yes'), { exit: 2, message: /is not known yet/ })
     write(OWN_KNOWN_HOSTS, `store.invalid ${first.key}\n`)
-    await run('--dry-run')
+    assert.deepEqual(new Set(await run('--dry-run')), new Set([`store.invalid ${first.key}\n`]))
     assert.ok(!existsSync('secrets/known_hosts'))
     await run()
     assert.equal(trusted(), `store.invalid ${first.key}\n`)

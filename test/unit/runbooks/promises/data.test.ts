@@ -6,6 +6,7 @@ import install from '../../../../runbooks/01-install.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import { dataDirectory, walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -141,7 +142,7 @@ describe('A restore is all or nothing', () => {
     const { path, bytes } = snapshotOf(0, {}, w.cluster.backup.fetchTo)
     writeFileSync(path, bytes.fill(0, 99, 100))
     const options = parseOptions(['--snapshot', path, '--confirm-cluster', 'demo'], restore)
-    await assert.rejects(prepare(restore, w.cluster, options), { message: /is not a valid snapshot/ })
+    await assert.rejects(prepare(restore, forRun(w.cluster), options), { message: /is not a valid snapshot/ })
   })
 
   test('no member stops if one member cannot restore the snapshot', async () => {

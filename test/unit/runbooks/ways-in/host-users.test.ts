@@ -9,6 +9,7 @@ import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { certificateRecord, pair, restoredAccessMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { findingsOf } from '../guards/fixture.ts'
@@ -218,7 +219,8 @@ test('the warning about a replaced machine names every file with its certificate
 test('the advice to reissue a certificate keeps its old names, and a revoked file is not reported as refused', async () => {
   const w = await withClients()
   const detailsOf = async (runbook: typeof pki, inventory: ClusterSpec): Promise<Problem['details']> =>
-    (await prepare(runbook, reread(inventory), parseOptions([], runbook)).catch(error => error)).details
+    (await prepare(runbook, forRun(reread(inventory)), parseOptions([], runbook)).catch(error => error))
+      .details
   const moved = w.demo.members.map(one => (one.name === 'etcd2' ? { ...one, addresses: ['10.0.9.9'] } : one))
   const { next } = await detailsOf(pki, { ...w.demo, members: moved })
   assert.match(adviceText(next), /all of these .*10\.0\.9\.9.*127\.0\.0\.1/)

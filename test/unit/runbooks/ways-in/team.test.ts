@@ -23,6 +23,7 @@ import all from '../../../../runbooks/all.ts'
 import { backUpPki } from '../../../../runbooks/etcd/backup/restic/pki.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { site } from '../../etcd/clients/site.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
@@ -33,7 +34,7 @@ import { secured } from '../promises/fixture.ts'
 import { adopted, clone, daysAgo, reread, withRestic } from './fixture.ts'
 
 const prepared = (runbook: Runbook, demo: ClusterSpec, ...words: string[]) =>
-  prepare(runbook, reread(demo), parseOptions(words, runbook))
+  prepare(runbook, forRun(reread(demo)), parseOptions(words, runbook))
 
 /** An adopted cluster whose pki/ is in restic. */
 const shared = async () => {

@@ -47,11 +47,11 @@ export async function askToEditManifests({ cluster, agree, report }: Run, nodes:
       }),
   )
   const question = `kube-apiserver restarts on ${names(due.map(({ node }) => node))}, one node at a time. Change --etcd-servers in its manifest?`
-  cluster.editsEndpoints ??= await agree(question).then(
+  cluster.runState.editsEndpoints ??= await agree(question).then(
     () => true,
     error => ([PERMANENT, DECLINED].includes(error.kind) ? false : Promise.reject(error)),
   )
-  return cluster.editsEndpoints === true
+  return cluster.runState.editsEndpoints === true
 }
 
 /** The start of a request from this node. Undefined unless kubeadm has written its pod. */

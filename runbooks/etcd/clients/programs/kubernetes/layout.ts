@@ -197,7 +197,10 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     ? folderFiles(node, folder, inFlags, owner)
     : atPlaces(node, folder, PLACES, apiserver))
   const edited =
-    pod && paths && node.cluster.editsEndpoints !== false && (await areOrWereOwn(node, folder, servers))
+    pod &&
+    paths &&
+    node.cluster.runState.editsEndpoints !== false &&
+    (await areOrWereOwn(node, folder, servers))
       ? await editedManifest(node, folder, pod)
       : undefined
   const hasWrongServers = !areRight(node, folder, servers)

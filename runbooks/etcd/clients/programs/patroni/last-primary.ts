@@ -65,16 +65,20 @@ async function clustersOf(cluster: Cluster, folder: ClientFolder): Promise<Known
   return known.every(one => one !== undefined) ? known : []
 }
 
-/** By the facts, because each inspection copies the cluster. */
-const found = new WeakMap<Cluster['facts'], Promise<KnownCluster[]>>()
+declare module '../../../inventory/run-state.ts' {
+  interface RunState {
+    /** The answer of `knownClusters`. */
+    patroniClusters?: Promise<KnownCluster[]>
+  }
+}
 
 /** The Patroni clusters whose last primary the nodes show. The answer stays the same, unless the caller asks `again`. */
 export function knownClusters(cluster: Cluster, { again = false } = {}): Promise<KnownCluster[]> {
   const folders = clientFolders(cluster).filter(folder => folder.program === 'patroni' && hasNodes(folder))
-  if (again || !found.has(cluster.facts))
-    found.set(
-      cluster.facts,
-      Promise.all(folders.map(folder => clustersOf(cluster, folder))).then(all => all.flat()),
+  const { runState } = cluster
+  if (again || !runState.patroniClusters)
+    runState.patroniClusters = Promise.all(folders.map(folder => clustersOf(cluster, folder))).then(all =>
+      all.flat(),
     )
-  return found.get(cluster.facts)!
+  return runState.patroniClusters
 }

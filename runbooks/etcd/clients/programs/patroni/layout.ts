@@ -68,7 +68,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   const current = asValues(etcd3) ?? {}
   const [{ isOn }, login] = await Promise.all([readAuth(cluster), usableLogin(cluster, folder, current)])
   // Patroni 4.0.7 does not start with a password while authentication is off. Just before the switch, it only reloads.
-  const reloads = !isOn && cluster.isAuthPlanned === true
+  const reloads = !isOn && cluster.runState.isAuthPlanned === true
   const ofFolder = asValues(parseYaml(folderText(cluster, folder, 'patroni.yml'))?.etcd3) as Edits
   const { username: _user, password: _password, ...wanted } = ofFolder
   const edits: Edits = {

@@ -97,16 +97,13 @@ export const cannotPause = async (cluster: Cluster, prefix: string): Promise<Pro
   })
 }
 
-/** The prefixes that this run has paused, in case etcd no longer shows their markers. By the facts, because each inspection copies the cluster. */
-const started = new WeakMap<Cluster['facts'], Set<string>>()
-
 /** Returns the check that every node has confirmed the pause. */
 async function requestPause(cluster: Cluster, prefix: string, only?: string) {
   await stopIf(cannotPause(cluster, prefix))
   const keys = await readPatroniKeys(cluster, prefix)
   const { member, config } = keys
   if (!showsPause(config)) {
-    if (!cluster.isPlan()) started.set(cluster.facts, new Set(started.get(cluster.facts)).add(prefix))
+    if (!cluster.isPlan()) cluster.runState.pausedPrefixes.add(prefix)
     await member.change`${member.etcdctl} txn >/dev/null <"$SESSION"/${unlessConfigChanged(prefix, keys, [
       put(`${prefix}config`, JSON.stringify({ ...objectIn(config), pause: true })),
       put(prefix + PAUSE_MARKER, config!.value),
@@ -262,8 +259,9 @@ async function resume(cluster: Cluster, prefix: string) {
 export async function endPauses({ cluster, change }: Run): Promise<void> {
   const problems: Problem[] = []
   const marked = await markedPrefixes(cluster).catch(error => void problems.push(toProblem(error)))
-  const prefixes = new Set([...(started.get(cluster.facts) ?? []), ...(marked ?? [])])
-  started.delete(cluster.facts)
+  const { pausedPrefixes } = cluster.runState
+  const prefixes = new Set([...pausedPrefixes, ...(marked ?? [])])
+  pausedPrefixes.clear()
   for (const prefix of prefixes)
     try {
       const { member } = await readPatroniKeys(cluster, prefix)
