@@ -205,6 +205,16 @@ export const createSteps = (
     )
   }
 
+  const localStep = (title: string, work: () => unknown, more: ChangeOptions, inMemory: boolean) => {
+    const { notes = [{ host: 'here', what: 'action', how: title }] } = more
+    // Without a turn of the event loop, many such steps would delay signals and the heartbeat of the lock.
+    const start = () => setImmediate().then(work)
+    return step(title, [], async apply => {
+      await apply(title, { ...more, notes }, start)
+      if (inMemory) await start()
+    })
+  }
+
   /** The refusals that a dry run has passed, to show its remaining steps. */
   const refusals: Problem[] = []
   const foresee = async (...checks: Problems[]) => {
@@ -268,11 +278,12 @@ export const createSteps = (
     change,
 
     /** Changes files on the operator's machine. A dry run only shows the title. */
-    changeLocally: (title: string, work: () => unknown, more: ChangeOptions = {}): Promise<void> => {
-      const { notes = [{ host: 'here', what: 'action', how: title }] } = more
-      // Without a turn of the event loop, many such steps would delay signals and the heartbeat of the lock.
-      return step(title, [], apply => apply(title, { ...more, notes }, () => setImmediate().then(work)))
-    },
+    changeLocally: (title: string, work: () => unknown, more: ChangeOptions = {}): Promise<void> =>
+      localStep(title, work, more, false),
+
+    /** Like `changeLocally`, for work that changes only `cluster.store`. A dry run also calls it, so later steps see its files. */
+    changeStore: (title: string, work: () => unknown, more: ChangeOptions = {}): Promise<void> =>
+      localStep(title, work, more, dryRun),
 
     /** Tests the result, if this runbook has changed anything. `work` is as in `change`. */
     verify: async <One extends Host>(title: string, hosts: One[], work: Work<One>): Promise<void> => {

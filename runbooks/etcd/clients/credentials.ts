@@ -2,10 +2,9 @@ import { EXIT } from '../../../lib/errors/exit-codes.ts'
 import { firstFailure, Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { attempt } from '../../../lib/util/functions.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { type ClientFolder, clientFolders, folderNames, hasNodes } from './access.ts'
-import { folderChanges } from './folder.ts'
+import { draftFolders } from './folder.ts'
 import { deliver, isBroken, ofAllNodes, stoppedDelivery } from './nodes/deliver.ts'
 import { foldersWithNodes, readNodes } from './nodes/delivery.ts'
 import type { NodeState } from './nodes/layout.ts'
@@ -92,18 +91,11 @@ export async function updateClientCredentials(run: Run, change: Change = {}): Pr
 
 /** Reads the nodes as if the folders that do not exist yet were written. */
 async function nodesWithNewFolders(cluster: Cluster, folders: ClientFolder[]) {
-  const { plannedFolders } = cluster
   const existing = new Set(foldersWithNodes(cluster, folders))
   const missing = folders.filter(folder => !existing.has(folder))
   // `issue` reports a folder that cannot be written.
-  const changes = attempt(() => folderChanges(cluster, missing)) ?? []
-  cluster.plannedFolders = new Map([
-    ...(plannedFolders ?? []),
-    ...changes.map(one => [one.folder.user, one.planned] as const),
-  ])
-  const nodes = await readNodes(cluster, foldersWithNodes(cluster, folders))
-  cluster.plannedFolders = plannedFolders
-  return nodes
+  const drafts = await draftFolders(cluster, missing).catch(() => [])
+  return readNodes(cluster, [...existing, ...drafts])
 }
 
 async function requireNodes(run: Run, what: string, end: End, nodes: NodeState[], isDelivered = false) {

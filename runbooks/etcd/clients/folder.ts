@@ -2,6 +2,7 @@ import { basename, dirname, join, relative } from 'node:path'
 import { failed, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { backupPath, isPrivate } from '../../../lib/resources/local-files.ts'
 import { keepSessionsAlive } from '../../../lib/ssh/heartbeat.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
 import type { Loss } from '../../../lib/steps/losses.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -121,29 +122,36 @@ export const checkNamespaces = (run: Run, folders: ClientFolder[]): Promise<void
 
 /** A step for each folder that must be created, renewed or repaired. */
 export const ensureClientFolders = async (run: Run, folders: ClientFolder[]) => {
-  const { cluster, options } = run
+  const { cluster } = run
   const changes = folderChanges(cluster, folders)
   try {
     for (const change of changes) await writeFolder(run, change)
   } finally {
     // This records the new certificates, so they can be revoked even if their folders are deleted.
-    if (changes.length && !options.dryRun) writeLocalRecord(cluster, localRecord(cluster))
+    if (changes.length) writeLocalRecord(cluster, localRecord(cluster))
   }
 }
 
 const writeFolder = async (run: Run, { folder, ...change }: FolderChange) => {
-  const { cluster, losses, changeLocally } = run
+  const { cluster, losses, changeStore } = run
   const problem = await programOf(folder).wrongFolder?.(run, folder)
   if (problem) throw problem
   const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
   await losses.confirm([
     { host: { name: folder.user }, changes: [{ resource: what, losses: change.losses }] },
   ])
-  await changeLocally(`Write the folder of ${folder.user}`, change.work, {
+  await changeStore(`Write the folder of ${folder.user}`, change.work, {
     notes: [{ host: 'here', what, how: change.how }],
   })
-  if (run.options.dryRun)
-    cluster.plannedFolders = new Map(cluster.plannedFolders).set(folder.user, change.planned)
+}
+
+/** Writes these folders to a draft of the store, and returns them from there. */
+export const draftFolders = async (cluster: Cluster, folders: ClientFolder[]): Promise<ClientFolder[]> => {
+  const draft = { ...cluster, store: cluster.store.draft() }
+  const users = new Set(folders.map(({ user }) => user))
+  const drafts = clientFolders(draft).filter(({ user }) => users.has(user))
+  for (const { work } of folderChanges(draft, drafts)) await work()
+  return drafts
 }
 
 /** Why a folder must be written, and the function that writes it. */
@@ -152,8 +160,6 @@ type FolderChange = {
   how: string
   work: () => Promise<void>
   losses?: Loss[]
-  /** Its files for the rest of a dry run, which issues no certificate. */
-  planned: Record<string, string>
 }
 
 /** Leaves out the folders that are up to date. */
@@ -184,14 +190,7 @@ const folderChange = (
         [folder.key]: revealKey(key),
       })
     }
-    const newPair = Object.fromEntries([folder.certificate, folder.key].map(path => [basename(path), 'new']))
-    return {
-      folder,
-      how,
-      work,
-      planned: { ...texts, ...(!keep && newPair) },
-      losses: source.losses?.(installed),
-    }
+    return { folder, how, work, losses: source.losses?.(installed) }
   }
 
   const reason = source.why(installed)

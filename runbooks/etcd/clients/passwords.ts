@@ -41,7 +41,7 @@ export const passwordWouldBeLogged = (member: Host) =>
     next: disableSudoLog(member),
   })
 
-/** Reads the file when the command runs, because a dry run writes no folder. */
+/** Reads the file when the command runs, because a step before it can write a new password. */
 const uploadPassword = (folder: ClientFolder): Script =>
   upload(() => {
     const password = passwordOf(folder)

@@ -25,6 +25,8 @@ export interface RunState {
   adoptsClients?: boolean
   /** The check that pki/ is not older than the cluster has started. */
   isPkiChecked?: boolean
+  /** Only in a dry run, which downloads nothing: in the real run, pki/ has the files of its copy from here on. */
+  isFetchPlanned?: boolean
   /** The member that has last listed the users. */
   lastAskedForUsers?: Host
   /** The result of `mayEnd` for each protection. */

@@ -74,10 +74,10 @@ const readCrlCopy = (cluster: Cluster) =>
   linesOfCrlCopy(cluster).filter(line => /^([\dA-F]{2}){1,32}$/.test(line))
 
 /** Copies what the members refuse, and `added`, to an existing PKI directory. So it survives the loss of all members. */
-export const saveRevocations = async ({ cluster, options }: Run, added: string[] = []) => {
+export const saveRevocations = async ({ cluster }: Run, added: string[] = []) => {
   const { store, pki } = cluster
   // Without the lock, this run revokes nothing. The next run can make the copy.
-  if (options.dryRun || !store.isWritable() || !store.exists(join(pki.directory, LOCAL_RECORD))) return
+  if (!store.isWritable() || !store.exists(join(pki.directory, LOCAL_RECORD))) return
   const saved = linesOfCrlCopy(cluster)
   const all = new Set([...saved, ...(await revokedOnMembers(cluster)), ...added])
   const known = new Set([...saved, ...revokedLocally(cluster)])

@@ -118,17 +118,11 @@ export const retiredCas = (cluster: Cluster): Recorded[] => {
     .map(asRetired)
 }
 
-/**
- * The step that writes the record to the hosts. It first updates the record in the PKI directory.
- * `planned`: entries that a dry run has not written there.
- */
-export const recordCertificateSerials = async (
-  run: Run,
-  { leaving = [] as Host[], planned = [] as Recorded[] } = {},
-) => {
+/** The step that writes the record to the hosts. It first updates the record in the PKI directory. */
+export const recordCertificateSerials = async (run: Run, { leaving = [] as Host[] } = {}) => {
   const { cluster, hosts, options, ensure } = run
   const others = [...retiredCas(cluster), ...recordFile(cluster).filter(({ kind }) => kind === 'password')]
-  const all = mergeRecords([...(await readSerialRecord(cluster, leaving)), ...planned])
+  const all = await readSerialRecord(cluster, leaving)
   const shared = all.filter(({ kind }) => kind !== 'member')
   // If all machines are lost, only this directory knows which certificates they had.
   const installed = new Set(
@@ -138,7 +132,7 @@ export const recordCertificateSerials = async (
     .filter(({ kind }) => kind === 'member')
     .map(one => (installed.has(`${one.name} ${one.serial}`) ? { ...one, isUnconfirmed: false } : one))
   // Without the lock, this run changes no host. The next run can copy what the hosts have.
-  if (!options.dryRun && cluster.store.isWritable())
+  if (cluster.store.isWritable())
     writeLocalRecord(cluster, [...shared, ...signed, ...currentCas(cluster), ...others])
   await saveRevocations(run)
 

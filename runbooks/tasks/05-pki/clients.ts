@@ -141,7 +141,7 @@ export async function requireConfirmedClients(run: Run) {
 
 /** For 12-rotate-certificates: gives the clients both CAs. `clientsUpdated` speaks for those without nodes. */
 export async function prepareClientsForNewCa(run: Run, clientsUpdated: boolean) {
-  const { cluster, options, checkRealRun } = run
+  const { cluster, checkRealRun } = run
   const folders = clientFolders(cluster)
   const { certificate } = loadCa(caPaths(cluster, 'client'), new Date())
   // No client can have a folder that this run has yet to write.
@@ -159,5 +159,5 @@ export async function prepareClientsForNewCa(run: Run, clientsUpdated: boolean) 
     'Check that no other client needs the new CA',
     !(clientsUpdated && isWritten) && notHandedOut(cluster),
   )
-  if (!options.dryRun) confirmClients(cluster)
+  confirmClients(cluster)
 }

@@ -5,17 +5,16 @@ import { leafDaysFile, recordedLeafDays } from '../../etcd/pki/profiles.ts'
 
 /** Without this record, an old inventory would replace each certificate with one that lasts as long as the CA. */
 export async function recordLifetime(run: Run) {
-  const { cluster, options, changeLocally } = run
+  const { cluster, changeStore } = run
   const { leafDays, directory } = cluster.pki
   if (leafDays === recordedLeafDays(cluster)) return
   if (leafDays) {
-    if (!options.dryRun && cluster.store.exists(directory))
-      cluster.store.write(leafDaysFile(cluster), `${leafDays}\n`)
+    if (cluster.store.exists(directory)) cluster.store.write(leafDaysFile(cluster), `${leafDays}\n`)
     return
   }
   const losses = [protection('the short life of certificates (pki.leafDays)')]
   if (await mayEnd(run, [{ host: cluster, losses }]))
-    await changeLocally('Return to the default lifetime of certificates', () =>
+    await changeStore('Return to the default lifetime of certificates', () =>
       cluster.store.remove(leafDaysFile(cluster)),
     )
 }

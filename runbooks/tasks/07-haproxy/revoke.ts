@@ -7,7 +7,7 @@ import { lastRestore } from '../../etcd/cluster/marker.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import { isRevocable, unownedCertificates } from '../../etcd/health/unowned-certificates.ts'
 import { notRevocable, ownersOf } from '../../etcd/health/unowned-credentials.ts'
-import { asRetired, retire } from '../../etcd/pki/local-record.ts'
+import { retire } from '../../etcd/pki/local-record.ts'
 import { recordCertificateSerials } from '../../etcd/pki/serial-record.ts'
 import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
 import { revoke } from '../../etcd/service/revoke.ts'
@@ -40,7 +40,7 @@ async function confirmRevocation(run: Run, due: { name: string }[]): Promise<boo
 
 /** Without authentication, the certificate for health checks has full access. Other runbooks leave this step out: their --yes does not cover it. */
 export async function revokeRemovedLoadBalancers(run: Run) {
-  const { cluster, members, changeLocally, report } = run
+  const { cluster, members, changeStore, report } = run
   const all = await formerLoadBalancers(run)
   await report(notRevocable(all))
   const former = all.filter(isRevocable)
@@ -50,7 +50,7 @@ export async function revokeRemovedLoadBalancers(run: Run) {
   const owners = ownersOf(due)
   if (due.length) {
     if (!(await confirmRevocation(run, due))) return
-    await changeLocally(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due))
+    await changeStore(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due))
     // A drill restores onto one spare machine (docs/restic.md). The old load balancers are then those of production.
     const isAlone = hostsOf(cluster).length === 1
     const mayBeDrill = isAlone && (await hostsWhere(reachable(members), lastRestore)).length > 0
@@ -61,5 +61,5 @@ export async function revokeRemovedLoadBalancers(run: Run) {
     'Revoke the certificates of former load balancers',
     former.map(({ serial }) => serial),
   )
-  await recordCertificateSerials(run, { planned: due.map(asRetired) })
+  await recordCertificateSerials(run)
 }

@@ -31,11 +31,11 @@ export function copySettings({ cluster }: Host) {
 
 /** No host takes part in the copies of pki/. So only their local record shows that the inventory ends them. */
 export async function endPkiCopies(run: Run) {
-  const { cluster, changeLocally } = run
+  const { cluster, changeStore } = run
   if (!hasLostPkiCopies(cluster)) return
   const losses = [protection('the copies of pki/ (backup.elsewhere.pki)')]
   if (await mayEnd(run, [{ host: { name: 'here' }, losses }]))
-    await changeLocally('End the copies of pki/', () => forgetPkiCopies(cluster))
+    await changeStore('End the copies of pki/', () => forgetPkiCopies(cluster))
 }
 
 /** Only new credentials and --now contact the repository. So its outage does not block an upgrade or a new member. */

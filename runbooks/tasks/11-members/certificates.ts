@@ -50,13 +50,13 @@ export async function planRevocation(run: Run, hosts: Host[], issues: boolean) {
 
 /** A machine that still has its record would remain the owner of its lost certificates. */
 export async function retireLostCertificates(
-  { cluster, changeLocally }: Run,
+  { cluster, changeStore }: Run,
   hosts: Host[],
   due: UnownedCertificate[],
 ) {
   const had = (await onAll(hosts, serialsOf)).flat()
   const lost = due.filter(({ serial, isRetired }) => !isRetired && had.includes(serial))
-  if (lost.length) await changeLocally('Mark the lost certificates as revoked', () => retire(cluster, lost))
+  if (lost.length) await changeStore('Mark the lost certificates as revoked', () => retire(cluster, lost))
 }
 
 /** For --replace. A run that revokes nothing new leaves the other members alone. */

@@ -4,7 +4,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
 import { clientsWithoutNodes, pkiProblems } from '../../05-pki.ts'
 import { clientFolders, hasNodes } from '../../etcd/clients/access.ts'
-import { checkNamespaces, folderChanges } from '../../etcd/clients/folder.ts'
+import { checkNamespaces, draftFolders } from '../../etcd/clients/folder.ts'
 import { ofAllNodes } from '../../etcd/clients/nodes/deliver.ts'
 import { readNodes } from '../../etcd/clients/nodes/delivery.ts'
 import type { NodeState } from '../../etcd/clients/nodes/layout.ts'
@@ -31,18 +31,13 @@ const notFound = ({ delivery, folder }: NodeState) =>
 
 /** Reads the nodes with the folders that they would get. A missing user is left to 13-client-access, which needs the new CA. */
 async function checkNodes(run: Run, oldCas: string) {
-  const { cluster, options } = run
+  const { cluster } = run
   const folders = clientFolders(cluster).filter(hasNodes)
   if (!folders.length) return
   await checkNamespaces(run, folders)
-  cluster.plannedFolders = new Map(
-    folderChanges(cluster, folders).map(({ folder, planned }) => [
-      folder.user,
-      { ...planned, 'ca.crt': `the new CA\n${oldCas}` },
-    ]),
-  )
-  const nodes = await readNodes(cluster, folders)
-  if (!options.dryRun) cluster.plannedFolders = undefined
+  const withNewCa = { ...cluster, store: cluster.store.draft() }
+  await addFirstCa(withNewCa, 'client', oldCas)
+  const nodes = await readNodes(cluster, await draftFolders(withNewCa, folders))
   const problems = nodes.flatMap(node => node.problem ?? (notFound(node) || []))
   await run.check(
     'Check that the nodes can get their files',
@@ -90,7 +85,7 @@ export async function createFirstCas(run: Run, old: Map<CaKind, string>) {
     `Each member restarts up to twice. Replace the ${listed([...old.keys()])} CA, whose key is not in pki/?`,
   )
   for (const [kind, pem] of old)
-    await run.changeLocally(`Create a new ${kind} CA`, () => addFirstCa(cluster, kind, pem), {
+    await run.changeStore(`Create a new ${kind} CA`, () => addFirstCa(cluster, kind, pem), {
       notes: [{ host: 'here', what: `${kind} CA`, how: 'create, next to the CA that the members trust' }],
     })
   await run.report(!options.dryRun && reminderToBackUpPki(cluster))

@@ -28,7 +28,7 @@ export async function changePasswords(run: Run, member: Host, folders: ClientFol
     passwordMustEnd(one) ? 'urgent' : 'usual',
   )
   await throughSecondUsers(run, member, urgent, asked, true)
-  if (!run.options.dryRun) for (const one of clientFolders(run.cluster)) one.store.remove(passwordMarker(one))
+  for (const one of clientFolders(run.cluster)) one.store.remove(passwordMarker(one))
   await throughSecondUsers(run, member, usual, asked, false)
   await deleteSecondUsers(run, member)
 }
@@ -54,7 +54,7 @@ async function throughSecondUsers(
       state: 'the old passwords still work. To end them although that locks a node out, add --now',
       work: async () => {
         await markOpenWatches(run, member)
-        await run.ensure('Replace the old passwords', [member], host => allUsers(host, [], folders))
+        await run.ensure('Replace the old passwords', [member], host => allUsers(host, folders))
         await endWatches(run)
       },
     },
@@ -94,7 +94,7 @@ export async function deleteSecondUsers({ cluster, ensure }: Run, member: Host, 
     !all &&
     usesGateway(folder.access) &&
     (nodes.some(one => one.folder === folder && !one.node.unreachable && notCurrent(one)) ||
-      (!cluster.isPlan() && !(await acceptsPassword(member, folder))))
+      (!member.wouldChange(`user ${folder.user}`) && !(await acceptsPassword(member, folder))))
   const used = await Promise.all(folders.map(isUsed))
   const names = folders.flatMap(({ user }, at) => (used[at] ? [] : secondUser(user)))
   if (names.length) await ensure('Delete the second users', [member], () => names.map(withoutUser))

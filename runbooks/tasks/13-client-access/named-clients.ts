@@ -108,13 +108,13 @@ export function failAfterEarlierChange(run: NamingRun, option: Naming, folders: 
 }
 
 /** --handed-out: the replaced certificates of these clients no longer count as in use. */
-export async function recordHandOuts({ cluster, options, changeLocally }: Run<Naming>) {
+export async function recordHandOuts({ cluster, options, changeStore }: Run<Naming>) {
   const markerOf = ({ path }: ClientFolder) => join(path, HANDED_OUT)
   const folders = namedFolders(cluster, options, 'handed-out').filter(
     one => cluster.store.exists(one.path) && !cluster.store.exists(markerOf(one)),
   )
   if (folders.length)
-    await changeLocally(`Record the hand-out of ${folderNames(cluster, folders)}`, () => {
+    await changeStore(`Record the hand-out of ${folderNames(cluster, folders)}`, () => {
       for (const folder of folders) cluster.store.write(markerOf(folder), '')
     })
 }

@@ -1,8 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { dirname } from 'node:path'
-import { notice } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import { type ClientFolder, describeFolders, hasNodes, secondUser } from '../../etcd/clients/access.ts'
+import { type ClientFolder, describeFolders, secondUser } from '../../etcd/clients/access.ts'
 import { newPassword, passwordFile } from '../../etcd/clients/passwords.ts'
 import { readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { localRecord, type Recorded, writeLocalRecord } from '../../etcd/pki/local-record.ts'
@@ -27,7 +26,7 @@ export async function requestedPasswords(
   member: Host,
   update: (folders: ClientFolder[]) => Promise<void>,
 ): Promise<NewPasswords> {
-  const { cluster, options, changeLocally, report } = run
+  const { cluster, options, changeStore } = run
   const named = withNewPassword(run)
   // Some nodes may log in as the second user, with the password that the folder has now.
   const found = named.length && !options.own.has('now') ? await readUsersAndRoles(member) : undefined
@@ -40,20 +39,13 @@ export async function requestedPasswords(
   const write = async (all: ClientFolder[]) => {
     const folders = all.filter(isFor)
     if (!folders.length) return
-    await changeLocally(`Create a new password for ${describeFolders(folders)}`, () => {
+    await changeStore(`Create a new password for ${describeFolders(folders)}`, () => {
       writeLocalRecord(cluster, [...localRecord(cluster), ...folders.map(passwordEntry)])
       for (const file of folders.map(passwordFile).filter(file => cluster.store.exists(dirname(file))))
         cluster.store.write(file, `${newPassword().reveal()}\n`)
     })
-    if (options.dryRun)
-      return report(
-        folders.some(hasNodes) &&
-          notice(
-            `The run then delivers it to the nodes of ${describeFolders(folders.filter(hasNodes))}, whose clients can restart`,
-          ),
-      )
     written.push(...folders.map(({ user }) => user))
-    resumeWithoutNames(run, written)
+    if (!options.dryRun) resumeWithoutNames(run, written)
     await update(folders)
   }
   return { isFor, write }

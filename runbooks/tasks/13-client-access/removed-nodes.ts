@@ -1,4 +1,4 @@
-import { notice, refused, stopIf } from '../../../lib/errors/problem.ts'
+import { refused, stopIf } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listedFew } from '../../../lib/util/text.ts'
 import { clientFolders } from '../../etcd/clients/access.ts'
@@ -8,7 +8,6 @@ import {
   type RecordedNode,
   recordNodes,
 } from '../../etcd/clients/nodes/record.ts'
-import type { Recorded } from '../../etcd/pki/local-record.ts'
 import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
 import { endingCertificates, filesWithOldKey, retireCredentials } from './end-access.ts'
 
@@ -16,8 +15,7 @@ import { endingCertificates, filesWithOldKey, retireCredentials } from './end-ac
 
 const RUNBOOK = '13-client-access'
 
-/** Returns the certificates that it has marked as revoked. */
-export async function retireRemovedNodes(run: Run<'now'>): Promise<Recorded[]> {
+export async function retireRemovedNodes(run: Run<'now'>): Promise<void> {
   const { cluster, options, agreeByName } = run
   const { leaving, returning } = await changedNodes(cluster)
   // With --yes alone, the delivery refuses these nodes.
@@ -36,11 +34,11 @@ export async function retireRemovedNodes(run: Run<'now'>): Promise<Recorded[]> {
   const question = `Without the key nodes, no run delivers to ${owners}, and their files keep working. Forget these nodes?`
   if (byHand.length && (await confirmRemoval(run, { owners, question, runbook: RUNBOOK })))
     await recordNodes(run, [], byHand)
-  return removed.length ? endAccess(run, removed) : []
+  if (removed.length) await endAccess(run, removed)
 }
 
-async function endAccess(run: Run<'now'>, nodes: RecordedNode[]): Promise<Recorded[]> {
-  const { cluster, changeLocally, atEnd } = run
+async function endAccess(run: Run<'now'>, nodes: RecordedNode[]): Promise<void> {
+  const { cluster, changeStore, atEnd } = run
   const owners = describeNodes(nodes)
   const folders = clientFolders(cluster).filter(({ user }) => nodes.some(one => one.user === user))
   const shared = filesWithOldKey(cluster, folders)
@@ -50,28 +48,20 @@ async function endAccess(run: Run<'now'>, nodes: RecordedNode[]): Promise<Record
       next: `replace ${listedFew(shared)} with a new certificate for a new key. Then run this again`,
     })
     atEnd(() => stopIf(refusal))
-    return []
+    return
   }
 
-  const users = folders.map(({ user }) => user)
   const others = run.options.own.has('now')
     ? 'The other nodes are locked out until they have new ones.'
     : 'The other nodes get new ones first.'
   const question = `The certificates and the password that ${owners} has stop working permanently. ${others} Revoke them?`
-  if (!(await confirmRemoval(run, { owners, question, runbook: RUNBOOK }))) return []
+  if (!(await confirmRemoval(run, { owners, question, runbook: RUNBOOK }))) return
   const certificates = endingCertificates(cluster, folders)
-  await changeLocally(`Revoke the credentials of ${owners}`, () =>
+  await changeStore(`Revoke the credentials of ${owners}`, () =>
     retireCredentials(cluster, folders, certificates),
-  )
-  await run.report(
-    run.options.dryRun &&
-      notice(
-        `The run then gives the other nodes of ${listedFew(users)} new credentials, and restarts their clients`,
-      ),
   )
   await recordNodes(
     run,
     nodes.map(({ user, address }) => ({ user, address, isRetired: true })),
   )
-  return certificates
 }

@@ -10,7 +10,6 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
 import {
   type ClientFolder,
-  certificatesOf,
   clientFolders,
   hasNodes,
   hasRevokedCertificate,
@@ -28,21 +27,18 @@ import {
 } from '../../etcd/health/unowned-certificates.ts'
 import { ownersOf } from '../../etcd/health/unowned-credentials.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
-import { asRetired, type Recorded, retire, revokedLocally } from '../../etcd/pki/local-record.ts'
+import { retire, revokedLocally } from '../../etcd/pki/local-record.ts'
 import { revokedOnAnyMember } from '../../etcd/pki/revocation.ts'
 import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
 import { revoke } from '../../etcd/service/revoke.ts'
 import { retireRemovedNodes } from './removed-nodes.ts'
 
-/**
- * Asks, and then marks certificates as revoked in the PKI directory. So a killed run resumes without a question.
- * Returns the entries that a dry run has not written there.
- */
-export async function retireCertificates(run: Run<'revoke-unlisted' | 'now'>): Promise<Recorded[]> {
-  const { cluster, options, agree, changeLocally } = run
+/** Asks, and then marks certificates as revoked in the PKI directory. So a killed run resumes without a question. */
+export async function retireCertificates(run: Run<'revoke-unlisted' | 'now'>): Promise<void> {
+  const { cluster, options, agree, changeStore } = run
   const unowned = await unownedCertificates(await inspect(cluster))
-  const removed = await retireRemovedClients(run, unowned)
-  const ofNodes = await retireRemovedNodes(run)
+  await retireRemovedClients(run, unowned)
+  await retireRemovedNodes(run)
 
   const earlier = unowned.filter(one => one.isEarlier && isRevocable(one))
   if (earlier.length) {
@@ -53,7 +49,7 @@ export async function retireCertificates(run: Run<'revoke-unlisted' | 'now'>): P
       await agree(
         `A program that still uses an earlier certificate of ${ownersOf(working)} is locked out. Revoke those certificates too?`,
       )
-    await changeLocally(`Revoke the earlier certificates of ${ownersOf(earlier)}`, () =>
+    await changeStore(`Revoke the earlier certificates of ${ownersOf(earlier)}`, () =>
       retire(cluster, earlier),
     )
   }
@@ -66,10 +62,8 @@ export async function retireCertificates(run: Run<'revoke-unlisted' | 'now'>): P
     await agree(
       `Each certificate with the serial number ${serials} stops working permanently, from any CA. Revoke the certificates of the old ${ownersOf(short)}?`,
     )
-    await changeLocally(`Revoke the certificates of the old ${ownersOf(short)}`, () => retire(cluster, short))
+    await changeStore(`Revoke the certificates of the old ${ownersOf(short)}`, () => retire(cluster, short))
   }
-  const all = [...certificatesOf(cluster, removed), ...ofNodes, ...earlier, ...short]
-  return options.dryRun ? all.map(asRetired) : []
 }
 
 /**
@@ -78,11 +72,10 @@ export async function retireCertificates(run: Run<'revoke-unlisted' | 'now'>): P
  */
 export async function revokeCertificates(
   run: Run<'now'>,
-  planned: Recorded[],
   issue: (folders: ClientFolder[]) => Promise<void>,
 ): Promise<void> {
   const { cluster, options } = run
-  const serials = [...revokedLocally(cluster), ...planned.map(({ serial }) => serial)]
+  const serials = revokedLocally(cluster)
   const due = new Set(serials).difference(new Set(await revokedOnAnyMember(cluster)))
   const ofClients = due.size ? recordedClients(cluster).filter(({ serial }) => due.has(serial)) : []
   const folders = clientFolders(cluster).filter(
@@ -116,10 +109,10 @@ const notFinished = ({ exit, message, details }: Problem, users: string[]) =>
     next: [details.next, 'To revoke them without a delivery:', runbookCommand('13-client-access', '--now')],
   })
 
-async function retireRemovedClients(run: Run, unowned: UnownedCertificate[]): Promise<string[]> {
-  const { cluster, check, changeLocally } = run
+async function retireRemovedClients(run: Run, unowned: UnownedCertificate[]): Promise<void> {
+  const { cluster, check, changeStore } = run
   const removed = removedClients(cluster)
-  if (!removed.length) return []
+  if (!removed.length) return
   await check('Check that the inventory has an access section', !cluster.access && accessIsMissing(removed))
   const shared = unowned.find(
     ({ kind, name, usedAs }) => kind === 'client' && removed.includes(name) && usedAs,
@@ -128,9 +121,8 @@ async function retireRemovedClients(run: Run, unowned: UnownedCertificate[]): Pr
 
   const owners = listedFew(removed, MOST_USERS)
   const question = `The certificates of ${owners} stop working permanently. Revoke them?`
-  if (!(await confirmRemoval(run, { owners, question, runbook: '13-client-access' }))) return []
-  await changeLocally(`Revoke the certificates of ${owners}`, () => moveToRevoked(cluster, removed))
-  return removed
+  if (!(await confirmRemoval(run, { owners, question, runbook: '13-client-access' }))) return
+  await changeStore(`Revoke the certificates of ${owners}`, () => moveToRevoked(cluster, removed))
 }
 
 function withRevokedFolder(cluster: ClusterSpec): string[] {

@@ -25,7 +25,7 @@ import { notServing } from '../../etcd/clients/update-folders.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import { hasProvidedCertificates } from '../../etcd/pki/ca.ts'
-import { asRetired, type Recorded } from '../../etcd/pki/local-record.ts'
+import type { Recorded } from '../../etcd/pki/local-record.ts'
 import { usedPairs } from '../../etcd/pki/provided.ts'
 import { installedSerials } from '../../etcd/pki/revocation.ts'
 import { endingCertificates, filesWithOldKey, retireCredentials } from './end-access.ts'
@@ -34,12 +34,12 @@ import { failAfterEarlierChange, type NamingRun, namedFolders, resumeWithoutName
 
 // --revoke. Any later run finishes what the PKI directory has recorded, so the checks and the question come first.
 
-/** `cannotWrite`: why these clients could get no new folders. Returns the entries that a dry run has not written. */
+/** `cannotWrite`: why these clients could get no new folders. */
 export async function retireNamedClients(
   run: NamingRun,
   cannotWrite: (folders: ClientFolder[]) => Problems,
-): Promise<Recorded[]> {
-  const { cluster, options, checkRealRun, agree, changeLocally, report } = run
+): Promise<void> {
+  const { cluster, options, checkRealRun, agree, changeStore, report } = run
   const named = namedFolders(cluster, options, 'revoke')
   const isUrgent = options.own.has('now')
   // With --now, the operator may have lost the new key too. Only pki.from cannot issue another one.
@@ -49,8 +49,8 @@ export async function retireNamedClients(
     isResumed(one) ? 'resumed' : 'folders',
   )
   failAfterEarlierChange(run, 'revoke', resumed)
-  const certificates = folders.length ? endingCertificates(cluster, folders) : []
   if (folders.length) {
+    const certificates = endingCertificates(cluster, folders)
     await run.check(
       'Check that the certificates can be replaced',
       notReplaceable(cluster, folders, certificates),
@@ -60,7 +60,7 @@ export async function retireNamedClients(
       !isUrgent && wouldStayLockedOut(run, folders, cannotWrite),
     )
     await agree(question(folders, isUrgent))
-    await changeLocally(`Revoke the credentials of ${describeFolders(folders)}`, () => {
+    await changeStore(`Revoke the credentials of ${describeFolders(folders)}`, () => {
       retireCredentials(cluster, folders, certificates)
       for (const folder of folders) cluster.store.write(revocationMarker(folder), '')
     })
@@ -72,12 +72,11 @@ export async function retireNamedClients(
     )
   }
   if (named.length && !options.dryRun) resumeWithoutNames(run)
-  return options.dryRun ? certificates.map(asRetired) : []
 }
 
 /** Call this when the old certificates and passwords have ended. --revoke then starts a new revocation. */
-export function finishRevocations({ cluster, options }: Run) {
-  if (!options.dryRun) for (const one of clientFolders(cluster)) cluster.store.remove(revocationMarker(one))
+export function finishRevocations({ cluster }: Run) {
+  for (const one of clientFolders(cluster)) cluster.store.remove(revocationMarker(one))
 }
 
 function effects(folders: ClientFolder[], isUrgent: boolean) {

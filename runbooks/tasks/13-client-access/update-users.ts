@@ -23,16 +23,13 @@ import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
 
 // The steps that change users and roles. Their commands are in user-resources.ts.
 
-/** A dry run has not revoked the removed clients, but shows the deletion of their users. */
-const planned = ({ options }: Run, removed: string[]) => (options.dryRun ? removed : [])
-
 /** These users go before the revocation list changes. So the clients reconnect only once. */
 export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[]) {
   const [member] = serving(await inspect(run.cluster))
   if (!member) return
   const unlisted = run.options.own.has('revoke-unlisted') ? await usersWithoutOwner(member) : []
   if (!unlisted.length && !(await isAuthEnabled(member))) return
-  const users = await deletedUsers(member, [...planned(run, agreed), ...unlisted.filter(fitsCommandLine)])
+  const users = await deletedUsers(member, unlisted.filter(fitsCommandLine))
   // A failed read must not delay the revocation. The update of the other users repeats the read.
   const losses = await lossesOf(member, users).catch(() => [])
   if (!losses.length) return
@@ -45,7 +42,7 @@ export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[])
 export async function createUsers({ check, ensure }: Run, member: Host, folders: ClientFolder[]) {
   if (folders.some(({ access }) => usesGateway(access)))
     await check('Check that sudo logs no password', passwordWouldBeLogged(member))
-  await ensure('Create users and roles', [member], host => allUsers(host, [], folders))
+  await ensure('Create users and roles', [member], host => allUsers(host, folders))
 }
 
 type Update = {
@@ -93,7 +90,7 @@ export async function updateUsers(
   const immediate = withPassword.filter(
     one => newPasswords?.isFor(one) && !later.some(({ user }) => user === one.user),
   )
-  const users = (host: Host) => allUsers(host, planned(run, agreed), undefined, later)
+  const users = (host: Host) => allUsers(host, undefined, later)
   const losses = [
     ...(hasAuth ? await lossesOf(member, await users(member)) : []),
     ...(hasAuth ? immediate : []).map(folder => ({

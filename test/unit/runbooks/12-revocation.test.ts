@@ -128,7 +128,7 @@ test('a certificate stays valid while HAProxy has loaded it, or a rollback needs
 test('a host cannot have the certificate of a client or of a member revoked', async () => {
   const w = await freshCluster()
   const demo = { ...w.demo, access: TEAMS }
-  await w.run(run => ensureClientFolders(run, clientFolders(demo)), [], demo)
+  await w.run(run => ensureClientFolders(run, clientFolders(run.cluster)), [], demo)
   const ofClient = serialOf(readFileSync(clientFolders(demo)[0]!.certificate, 'utf8'))
   const claims = [ofClient, ...installed(w)].map(serial => `load-balancer:lb1 ${serial} local\n`).join('')
   w.write('lb1', certificateRecord.loadBalancer, `${HEADER}\n${claims}`)

@@ -21,10 +21,7 @@ export const rollbackName = ({ name }: ClusterSpec, { user }: ClientFolder): str
 
 /** The folders that runs deliver. */
 export const foldersWithNodes = (cluster: ClusterSpec, folders = clientFolders(cluster)): ClientFolder[] =>
-  folders.filter(
-    folder =>
-      hasNodes(folder) && (folder.store.exists(folder.path) || cluster.plannedFolders?.has(folder.user)),
-  )
+  folders.filter(folder => hasNodes(folder) && folder.store.exists(folder.path))
 
 const reasonToRestart = async (node: Host, process: Process, changed: string[], isResumed: boolean) => {
   const { pid, isCrashing, hasFailed, startupFiles, alsoRestartsFor } = process

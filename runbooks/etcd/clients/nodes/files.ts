@@ -6,7 +6,6 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { linesOf } from '../../../../lib/util/text.ts'
-import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { balancerSsl, etcdDirectory, isInDirectory } from '../../inventory/paths.ts'
 import { inspectCertificate, readableCertificates } from '../../pki/certificate.ts'
 import { caEntry, recordFile } from '../../pki/local-record.ts'
@@ -19,9 +18,9 @@ import { unknownLayout } from './processes.ts'
 
 const MAX_BYTES = 250_000
 
-/** A file of the folder, or the text that a dry run would have written there. @throws Problem exit 1 if it is missing */
-export const folderText = ({ plannedFolders }: ClusterSpec, folder: ClientFolder, name: string): string => {
-  const text = plannedFolders?.get(folder.user)?.[name] ?? folder.store.textOf(join(folder.path, name))
+/** A file of the folder. @throws Problem exit 1 if it is missing */
+export const folderText = (folder: ClientFolder, name: string): string => {
+  const text = folder.store.textOf(join(folder.path, name))
   if (text) return text
   throw failed(`The folder of ${folder.user} lacks ${name}`, { next: runbookCommand('13-client-access') })
 }
@@ -62,7 +61,7 @@ export const folderFiles = async (
   const keepsCopy = !(await hasOwnCertificate(node, folder, files[1]!.path))
   return files.map(file => ({
     path: file.path,
-    content: new Secret(folderText(node.cluster, folder, file.name)),
+    content: new Secret(folderText(folder, file.name)),
     mode: modeOf(file),
     ...(file.isPrivate && { owner: user, group }),
     keepsCopy,
@@ -71,7 +70,7 @@ export const folderFiles = async (
 
 const hasForeignCa = async (node: Host, folder: ClientFolder, path: string) => {
   const ofFolders = [
-    folderText(node.cluster, folder, 'ca.crt'),
+    folderText(folder, 'ca.crt'),
     ...folder.previous().map(version => folder.store.textOf(join(version, 'ca.crt')) ?? ''),
   ]
   const fingerprints = (pem = '') => readableCertificates(pem).map(ca => caEntry('client', String(ca)).serial)

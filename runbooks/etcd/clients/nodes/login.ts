@@ -31,7 +31,7 @@ export const usableLogin = async (
   folder: ClientFolder,
   current: { username?: unknown; password?: unknown },
 ): Promise<Login | undefined> => {
-  const password = folderText(cluster, folder, 'password').trim()
+  const password = folderText(folder, 'password').trim()
   if (current.username === folder.user && current.password === password)
     return { username: folder.user, password }
   const { member, checksPasswords } = await readAuth(cluster)

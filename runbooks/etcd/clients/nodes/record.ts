@@ -93,7 +93,7 @@ export function retiredNode({ cluster, name, address }: Host, { user }: ClientFo
 
 /** The step that adds or replaces `entries`, and forgets `forgotten`. It is not shown if the record has them. */
 export async function recordNodes(run: Run, entries: RecordedNode[], forgotten: RecordedNode[] = []) {
-  const { cluster, options, members, ensure } = run
+  const { cluster, members, ensure } = run
   const before = await readRecord(cluster)
   const gone = new Set(forgotten.map(keyOf))
   let all = merge([...before, ...entries]).filter(one => !gone.has(keyOf(one)))
@@ -101,7 +101,7 @@ export async function recordNodes(run: Run, entries: RecordedNode[], forgotten: 
     const revoked = new Set(revokedClients(cluster))
     all = all.filter(({ user }) => !revoked.has(user))
     // Without the lock, this run delivers nothing. The next run can copy what the members have.
-    if (!options.dryRun && cluster.store.isWritable()) cluster.store.write(localFile(cluster), format(all))
+    if (cluster.store.isWritable()) cluster.store.write(localFile(cluster), format(all))
   }
   const text = `${HEADER}\n${format(all.filter(hasAccess).map(({ user, address }) => ({ user, address })))}`
   await ensure("Record the clients' nodes on the members", reachable(members), () => [file(nodeRecord, text)])

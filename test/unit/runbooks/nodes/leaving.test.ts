@@ -113,7 +113,7 @@ describe('A node that leaves', () => {
   test('changes nothing in a dry run, which names the restarts', async () => {
     const s = await siteAt()
     await s.run(`${ACCESS} --dry-run`, ONLY_PG1)
-    assert.match(JSON.stringify(s.w.events), /other nodes of pg new credentials, and restarts/)
+    assert.match(JSON.stringify(s.w.events), /Deliver the files of pg to 10.0.0.42.*restart patroni/)
     assert.deepEqual([s.w.log, await s.run(ACCESS)], [[], 0])
   })
 })

@@ -40,9 +40,7 @@ export async function askToEditManifests({ cluster, agree, report }: Run, nodes:
       warning('kubespray would bring the old endpoints back', {
         next: [
           'before its next run, change this variable:',
-          paste(
-            `etcd_access_addresses: ${serversInFolder(ofKubespray[0].node, ofKubespray[0].folder).join(',')}`,
-          ),
+          paste(`etcd_access_addresses: ${serversInFolder(ofKubespray[0].folder).join(',')}`),
         ],
       }),
   )
@@ -135,7 +133,7 @@ export async function updateConfigMap(run: Run, nodes: NodeState[]): Promise<Pro
   if (found?.text === undefined || !found.editable.length) return outdatedConfigMap(nodes)
 
   const { node, folder, request, text, version } = found
-  const servers = serversInFolder(node, folder)
+  const servers = serversInFolder(folder)
   const document = yaml().parseDocument(text)
   for (const key of found.editable) document.setIn(['etcd', 'external', key], document.createNode(servers))
   const patch = JSON.stringify({

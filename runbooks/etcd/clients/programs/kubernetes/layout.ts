@@ -31,16 +31,15 @@ export const PLACES = {
 }
 export const KUBESPRAY_DIRECTORY = '/etc/ssl/etcd/ssl'
 
-const flagsInFolder = ({ cluster }: Host, folder: ClientFolder) =>
-  linesOf(folderText(cluster, folder, 'kube-apiserver.flags'))
+const flagsInFolder = (folder: ClientFolder) => linesOf(folderText(folder, 'kube-apiserver.flags'))
 
-export const serversInFolder = (node: Host, folder: ClientFolder): string[] =>
-  flagsInFolder(node, folder).flatMap(line => /^--etcd-servers=(.*)/.exec(line)?.[1]?.split(',') ?? [])
+export const serversInFolder = (folder: ClientFolder): string[] =>
+  flagsInFolder(folder).flatMap(line => /^--etcd-servers=(.*)/.exec(line)?.[1]?.split(',') ?? [])
 
 /** Whether these endpoints can stay: the members, a load balancer, or the member on this node. */
 export const areRight = (node: Host, folder: ClientFolder, servers: string[]): boolean =>
   (areCurrent(node, servers, true) && servers.every(one => one.startsWith('https://'))) ||
-  String(servers) === String(serversInFolder(node, folder))
+  String(servers) === String(serversInFolder(folder))
 
 /** The paths in the flags, or why a delivery cannot replace these files. */
 async function filesInFlags(node: Host, folder: ClientFolder, apiserver: Apiserver) {
@@ -69,7 +68,7 @@ function wrongFlags(
         !obstacle &&
         'With --yes, a run edits a manifest that has only members as its endpoints. Otherwise:',
       'set these flags, on one node at a time, and restart it. Keep --etcd-prefix and all other flags:',
-      flagsInFolder(node, folder)
+      flagsInFolder(folder)
         .filter(line => wrong.some(name => line.startsWith(`--${name}=`)))
         .map(paste),
       `The folder's README.md shows where they are.${obstacle ? ` A pod must mount ${dirname(PLACES.pair)}.` : ''} Then run the same command again.`,
@@ -131,7 +130,7 @@ const otherOverrides = (node: Host) =>
 
 const oldOverrides = (node: Host, folder: ClientFolder) =>
   refused(`--etcd-servers-overrides of ${NAME} on ${node.name} has a former member`, {
-    next: ['give that flag these endpoints, or remove it:', paste(serversInFolder(node, folder).join(';'))],
+    next: ['give that flag these endpoints, or remove it:', paste(serversInFolder(folder).join(';'))],
   })
 
 const restartUnit = (unit: string) => sh`
@@ -141,7 +140,7 @@ const restartUnit = (unit: string) => sh`
 
 /** The old manifest is kept only for a rollback. The kubelet would start a copy in its directory. */
 async function editedManifest(node: Host, folder: ClientFolder, pod: Pod): Promise<NodeFile | undefined> {
-  const servers = serversInFolder(node, folder)
+  const servers = serversInFolder(folder)
   const text = withServers(pod, servers)
   if (!text) return
   const file = await settingsFile(

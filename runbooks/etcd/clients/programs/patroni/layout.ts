@@ -69,7 +69,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   const [{ isOn }, login] = await Promise.all([readAuth(cluster), usableLogin(cluster, folder, current)])
   // Patroni 4.0.7 does not start with a password while authentication is off. Just before the switch, it only reloads.
   const reloads = !isOn && cluster.runState.isAuthPlanned === true
-  const ofFolder = asValues(parseYaml(folderText(cluster, folder, 'patroni.yml'))?.etcd3) as Edits
+  const ofFolder = asValues(parseYaml(folderText(folder, 'patroni.yml'))?.etcd3) as Edits
   const { username: _user, password: _password, ...wanted } = ofFolder
   const edits: Edits = {
     ...Object.fromEntries(OTHER_ENDPOINTS.map(key => [key, undefined])),

@@ -67,7 +67,7 @@ export const vipManagerFile = async (
   const { isYaml, group } = vipManager
   const { settings, setting } = await read(node, vipManager)
   const { VIP_ETCD_USER, VIP_ETCD_PASSWORD, ...others } = parseEnvironment(
-    folderText(node.cluster, folder, 'vip-manager.env'),
+    folderText(folder, 'vip-manager.env'),
   )
   // Unlike Patroni, it works with a password while authentication is off. So it keeps its address during the switch.
   const ofLogin =

@@ -46,7 +46,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     (unit && !process ? await notInstalled(node, folder, `${node.name} has no unit ${unit}`) : undefined)
 
   // The file in the folder finds its own directory, which only a shell can do.
-  const ofFolder = folderText(cluster, folder, environment.name)
+  const ofFolder = folderText(folder, environment.name)
   const content = template('clients/service/etcdctl.env', {
     endpoints: endpointsIn(ofFolder) ?? '',
     directory,
