@@ -55,6 +55,12 @@ export default runbook(
   {
     title: 'Preflight',
     summary: 'Check the hosts; set names and firewall',
+    traits: {
+      appliesInventory: 'part',
+      usesNewRelease: 'always',
+      leadsSetUp: 'before-start',
+      explainsWarnings: true,
+    },
     extraCommonOptions: ['confirm-cluster'],
     examples: [
       'zx runbooks/00-preflight.ts            # check all hosts',

@@ -32,6 +32,7 @@ export default runbook(
   {
     title: 'Data directory',
     summary: 'Create the data directories',
+    traits: { appliesInventory: 'part', leadsSetUp: 'before-start' },
     targetHosts: 'members',
     examples: [
       'zx runbooks/03-datadir.ts --dry-run      # show what would change',

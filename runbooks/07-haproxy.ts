@@ -56,6 +56,7 @@ export default runbook(
   {
     title: 'HAProxy',
     summary: 'Set up load balancers and a virtual IP',
+    traits: { appliesInventory: 'part', leadsSetUp: 'from-start' },
     targetHosts: 'loadBalancers',
     extraCommonOptions: ['confirm-cluster'],
     examples: [

@@ -69,6 +69,7 @@ export default runbook(
   {
     title: 'Backup',
     summary: 'Schedule backups, or take a backup now',
+    traits: { appliesInventory: 'part', managesBackups: true },
     options: { now: 'take a backup now, and fetch it to backup.fetchTo' },
     targetHosts: 'members',
     extraCommonOptions: ['confirm-cluster'],

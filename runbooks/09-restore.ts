@@ -84,6 +84,7 @@ export default runbook(
   {
     title: 'Restore',
     summary: 'Restore a backup, or recover lost quorum',
+    traits: { restores: true, takesOverCluster: true, resumes: '09-restore' },
     options: {
       'snapshot FILE': 'restore a local file, a backup by its name, or latest',
       'keys PREFIX': 'restore only the keys under this prefix; can be repeated',

@@ -60,6 +60,7 @@ export default runbook(
   {
     title: 'Upgrade',
     summary: 'Change the patch release or minor version',
+    traits: { usesNewRelease: 'always' },
     examples: [
       'zx runbooks/10-upgrade.ts --dry-run  # first set etcd.version in hosts.yaml',
       'zx runbooks/10-upgrade.ts --canary   # upgrade one follower',
@@ -129,7 +130,7 @@ export default runbook(
       service.confirm = undefined
     }
 
-    await include(install)
+    await include(install, { replacesNewer: true })
     await include(backup)
     if (needsBackup) await takeBackup(run, oldest, { manual: true })
 

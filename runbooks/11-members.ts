@@ -85,6 +85,7 @@ export default runbook(
   {
     title: 'Members',
     summary: 'Add, remove, replace or move members',
+    traits: { changesMembers: true, resumes: '11-members' },
     extraCommonOptions: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     options: {
       'replace NAME': 'rename the data of this member, and add the member again',

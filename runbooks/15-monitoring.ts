@@ -30,6 +30,7 @@ export default runbook(
   {
     title: 'Monitoring',
     summary: 'Write Prometheus alerts and a dashboard',
+    traits: { appliesInventory: 'part' },
     extraCommonOptions: ['allow-downtime', 'confirm-cluster'],
     examples: [
       'zx runbooks/15-monitoring.ts --dry-run  # show what would change',

@@ -42,6 +42,7 @@ export default runbook(
   {
     title: 'Move',
     summary: 'Move a running etcd to new machines',
+    traits: { takesOverCluster: true, resumes: '16-move' },
     options: {
       'from URL': 'join the old member with this client URL',
       back: 'remove the new members again',

@@ -46,6 +46,7 @@ export default runbook(
   {
     title: 'Remove',
     summary: 'Remove a cluster; keep data and backups',
+    traits: { resumes: '19-remove' },
     options: {
       'without NAME': 'leave out these unreachable hosts (NAME,…)',
       'skip-backup': 'take no last backup, as when etcd cannot start',

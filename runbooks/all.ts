@@ -39,6 +39,12 @@ export default runbook(
   {
     title: 'All',
     summary: 'Set up a cluster, or apply changes',
+    traits: {
+      appliesInventory: 'whole',
+      managesCertificates: true,
+      managesBackups: true,
+      usesNewRelease: 'if-named',
+    },
     examples: [
       'zx runbooks/all.ts --dry-run            # show what would change',
       'zx runbooks/all.ts                      # apply it',

@@ -3,6 +3,7 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
 import { moveMarker, operationMarker } from '../inventory/paths.ts'
+import type { Traits } from '../inventory/traits.ts'
 import type { ListedMember } from './etcdctl-json.ts'
 import { listEntry, unlistedMembers } from './member-list.ts'
 import { type ClusterState, type Member, membersOf } from './state.ts'
@@ -67,12 +68,15 @@ const withoutQuorum = async (state: ClusterState) => {
   })
 }
 
-/** Refuses during a move, with its next step. If `running` (`run.name`) is that step, it passes. */
-export const unfinishedMove = async (state: ClusterState, running?: string): Promise<Problem | undefined> => {
+/** Refuses during a move, with its next step. A run that changes members passes, if it is that step. */
+export const unfinishedMove = async (
+  state: ClusterState,
+  { changesMembers }: Traits = {},
+): Promise<Problem | undefined> => {
   if (!state.lists.length) return withoutQuorum(state)
   const old = await oldMembers(state)
   const first = beforeRemoval(state)
-  if (!old.length || (running === '11-members' && !first)) return
+  if (!old.length || (changesMembers && !first)) return
   return refused(`The move is not finished: the cluster still depends on the old ${names(old)}`, {
     because: 'the old members count towards quorum, but the runbooks cannot change them',
     next: first || [

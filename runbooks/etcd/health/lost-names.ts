@@ -14,7 +14,8 @@ import { unownedCertificates } from './unowned-certificates.ts'
  * The --yes of a rotation or a change of members does not agree to a server certificate that loses a name.
  * Some losses are a part of such a run, and 05-pki asks about them: see docs/safety.md.
  */
-export async function wouldRemoveNames({ name, cluster, members }: Run, { movesMachines = false } = {}) {
+export async function wouldRemoveNames(run: Run, { movesMachines = false } = {}) {
+  const { cluster, members } = run
   if (hasProvidedCertificates(cluster, 'client')) return
   const lostOn = async (member: Host) => {
     const [installed, kept] = await Promise.all([member.text(pair('server').certificate), keptNames(member)])
@@ -28,7 +29,7 @@ export async function wouldRemoveNames({ name, cluster, members }: Run, { movesM
   if (unowned.some(({ kind }) => kind === 'load-balancer')) return
 
   const lost = listedFew([...new Set((await onAll(losing, lostOn)).flat())])
-  return refused(`${name} would also remove ${lost} from the server certificate of ${names(losing)}`, {
+  return refused(`${run.name} would also remove ${lost} from the server certificate of ${names(losing)}`, {
     because: 'the inventory does not have such a name, but clients may use it',
     next: [
       `add ${lost} to “addresses” of these members in the inventory, and run the same command again.`,

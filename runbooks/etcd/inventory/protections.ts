@@ -10,6 +10,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 export const METRICS = 'the metrics for Prometheus (monitoring.from)'
 export const VIRTUAL_IP = 'the virtual IP (virtualAddress)'
 export const LOAD_BALANCERS = 'a load balancer (loadBalancers)'
+export const PKI_COPIES = 'the copies of pki/ (backup.elsewhere.pki)'
 
 type Found = { host: Pick<Host, 'name'>; losses: Loss[] }
 
@@ -17,15 +18,16 @@ type Found = { host: Pick<Host, 'name'>; losses: Loss[] }
 export const decisionOn = ({ runState }: Cluster, item: string) => runState.protections.get(item)
 
 /** Whether the run applies the inventory. In a repair, an upgrade or a new start, the cluster's name confirms something else. */
-function appliesInventory({ name, options }: Run) {
+function appliesInventory({ traits, options }: Run) {
   return (
-    /^(all|0[0-8]-.*|15-monitoring)$/.test(name) &&
+    traits.appliesInventory !== undefined &&
     !(options as Run<'new-cluster'>['options']).own.has('new-cluster')
   )
 }
 
 /** 11-members also moves members, and removes the load balancer on a machine that leaves. */
-export const changesAddresses = (run: Run): boolean => appliesInventory(run) || run.name === '11-members'
+export const changesAddresses = (run: Run): boolean =>
+  appliesInventory(run) || run.traits.changesMembers === true
 
 /**
  * Names the protections among these losses, and asks for the cluster's name. Returns false in a run that must not ask,

@@ -54,7 +54,7 @@ export const GUARDS = {
   'unfinished-run': {
     refuses: 'Another runbook was interrupted while it replaced, moved or renamed the data of a member.',
     check: inspected(async (state, run) =>
-      unfinishedOperation({ ...state, members: await membersToResume(state) }, run.name),
+      unfinishedOperation({ ...state, members: await membersToResume(state) }, run.traits),
     ),
   },
   'former-member': {
@@ -63,7 +63,7 @@ export const GUARDS = {
   },
   'unfinished-move': {
     refuses: 'The cluster still has the old members from before 16-move.',
-    check: inspected((state, run) => unfinishedMove(state, run.name)),
+    check: inspected((state, run) => unfinishedMove(state, run.traits)),
   },
   'unmounted-data': {
     refuses: "A member's data or write-ahead log is missing, and its disk in `/etc/fstab` is not mounted.",

@@ -8,6 +8,7 @@ import { matchesRecordedChecksums } from '../install/manifest.ts'
 import { installedEtcd } from '../install/release.ts'
 import { releaseDirectory } from '../inventory/paths.ts'
 import { checkVersion, compareVersions, minor } from '../inventory/releases.ts'
+import type { Traits } from '../inventory/traits.ts'
 
 // A newer patch release in the inventory waits for a run that installs it. Other runs use the release of the members.
 // So a renewal, a backup or a repair needs neither an upgrade nor the new archive.
@@ -36,18 +37,19 @@ async function needsRepair(state: ClusterState): Promise<boolean> {
   )
 }
 
-/** Whether a run of these runbooks leaves `etcd.version` to a later run, and uses `version`. */
-async function keeps(run: Run, runbooks: string[], version: string): Promise<boolean> {
-  const runs = (...names: string[]) => names.some(name => runbooks.includes(name))
-  if (runs('00-preflight', '10-upgrade')) return false
+/** Whether a run with these purposes leaves `etcd.version` to a later run, and uses `version`. */
+async function keeps(run: Run, purposes: Traits[], version: string): Promise<boolean> {
+  const usesNew = (when: Traits['usesNewRelease']) => purposes.some(one => one.usesNewRelease === when)
+  if (usesNew('always')) return false
   const state = await inspect(run.cluster)
   // The operator has not asked for a new default, and the mirror may lack it.
-  if (state.hasDefaultVersion) return !runs('all') || needsRepair(state)
+  if (state.hasDefaultVersion)
+    return !purposes.some(one => one.appliesInventory === 'whole') || needsRepair(state)
 
-  if (runs('all', '01-install')) return false
+  if (usesNew('if-named')) return false
   const members = reachable(membersOf(state, run.members))
   const isInstalled = members.every(member => member.isInstalled)
-  if (runs('02-unit', '04-cluster') && (isInstalled || !(await needsRepair(state)))) return false
+  if (usesNew('unless-repair') && (isInstalled || !(await needsRepair(state)))) return false
   // The inventory no longer has the checksum of the earlier release, so no member may need its archive.
   const directory = releaseDirectory(state, version)
   const hasRelease = await onAll(members, async member =>
@@ -61,12 +63,12 @@ async function keeps(run: Run, runbooks: string[], version: string): Promise<boo
 /** Undefined unless the members have an earlier patch release. With `kept`, the run must call `useRelease`. */
 export async function pendingRelease(
   run: Run,
-  runbooks: string[],
+  purposes: Traits[],
 ): Promise<{ kept?: string; remark?: Problem } | undefined> {
   const { etcd, hasDefaultVersion } = run.cluster
   const version = await earlierRelease(await inspect(run.cluster))
   if (!version) return
-  if (await keeps(run, runbooks, version))
+  if (await keeps(run, purposes, version))
     return {
       kept: version,
       remark: notice(`This run keeps etcd ${version}, which the members have`, {

@@ -46,13 +46,13 @@ export function pendingSettings(member: Member, own?: RegExp): string[] {
  * The inventory has a setting that no member has yet, and that is not among the `own` settings of this run.
  * A change that some members already have was agreed earlier. No edit of the inventory could undo it, so it is not refused.
  */
-export async function wouldChangeSettings({ name, cluster }: Run, own?: RegExp) {
-  const members = serving(await inspect(cluster)).filter(member => member.settings)
+export async function wouldChangeSettings(run: Run, own?: RegExp) {
+  const members = serving(await inspect(run.cluster)).filter(member => member.settings)
   const [first = [], ...others] = members.map(member => pendingSettings(member, own))
   const pending = first.filter(key => others.every(keys => keys.includes(key)))
   if (!pending.length) return
   const { now, wanted } = settingsOf(members[0]!)
-  return refused(`${name} would also restart the members for ${listed(pending)}`, {
+  return refused(`${run.name} would also restart the members for ${listed(pending)}`, {
     output: pending
       .map(
         key =>

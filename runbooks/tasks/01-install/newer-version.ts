@@ -19,7 +19,6 @@ const wasUpgradedInPlace = async (member: Member) =>
  * Another runbook can be urgent, so it goes on without these members. @throws Problem exit 5 if 01-install runs alone
  */
 export async function withoutNewerVersion(run: Run): Promise<Host[]> {
-  if (run.name === '10-upgrade') return run.members
   const state = await inspect(run.cluster)
   const newer = membersOf(state, run.members).filter(runsNewer)
   const inPlace = await hostsWhere(newer, wasUpgradedInPlace)

@@ -55,12 +55,12 @@ export async function checkSettings(run: Run<'plaintext'>) {
 }
 
 /** Members have lost their data. --new-cluster overrides this only if no member has any data. */
-async function emptyMembers({ name, options }: Run<'new-cluster'>, state: ClusterState, members: Member[]) {
+async function emptyMembers({ traits, options }: Run<'new-cluster'>, state: ClusterState, members: Member[]) {
   const loss = await lostData(state, members)
   if (!loss) return
   // Earlier steps of 11-members give them data from the serving members.
   if (await hasQuorum(state))
-    return name === '11-members' ? refused(loss.message, { ...loss.details, kind: NOT_SET_UP }) : loss
+    return traits.changesMembers ? refused(loss.message, { ...loss.details, kind: NOT_SET_UP }) : loss
   if (options.own.has('new-cluster') && isAllEmpty(state)) return
   return refused(loss.message, {
     ...loss.details,

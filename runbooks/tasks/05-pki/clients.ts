@@ -105,9 +105,6 @@ async function notHandedOut(cluster: Cluster): Promise<Problem | false> {
   )
 }
 
-/** Whether the operator has asked for certificates. A repair or a change of members never waits for a client. */
-const isAboutCertificates = ({ name }: Run) => name === '05-pki' || name === 'all'
-
 async function writeFolders(run: Run, folders: ClientFolder[]) {
   await checkNamespaces(run, folders)
   if (folders.length && !(await updateFolders(run, folders)))
@@ -121,7 +118,7 @@ async function writeFolders(run: Run, folders: ClientFolder[]) {
 export async function giveNodesNewCa(run: Run) {
   const folders = clientFolders(run.cluster).filter(hasNodes)
   if (!folders.length || waitsForClients(run.cluster)) return
-  if (!isAboutCertificates(run) && run.name !== '12-rotate-certificates') return
+  if (!run.traits.managesCertificates) return
   if (!(await hostsWhere(serving(await inspect(run.cluster)), cutsOffClients)).length) return
   await changeCredentials(run, {
     folders,
@@ -132,7 +129,9 @@ export async function giveNodesNewCa(run: Run) {
 
 /** @throws Problem exit 5 while a member `keepsServerCertificate` */
 export async function requireConfirmedClients(run: Run) {
-  if (!isAboutCertificates(run) || !(await hostsWhere(run.members, keepsServerCertificate)).length) return
+  // The rotation applies no inventory, and confirms the clients itself.
+  if (!run.traits.managesCertificates || !run.traits.appliesInventory) return
+  if (!(await hostsWhere(run.members, keepsServerCertificate)).length) return
   throw refused('The clients may not have the new CA yet', {
     state,
     next: ['finish the replacement of the CA:', runbookCommand('12-rotate-certificates', '--finish')],

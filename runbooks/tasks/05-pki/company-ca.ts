@@ -37,12 +37,9 @@ export function intermediateCaWarning(cluster: ClusterSpec): Problem | undefined
   )
 }
 
-/** These runbooks get a cluster that already exists. */
-const TAKES_OVER = ['09-restore', '16-move', '17-adopt']
-
 /** Refuses only a root that is new to the cluster. `openToCompany` reports a root that the members already trust. */
-export async function wouldOpenToCompany({ name, cluster }: Run): Promise<Problem | undefined> {
-  const root = TAKES_OVER.includes(name) ? undefined : wantedRoot(cluster)
+export async function wouldOpenToCompany({ traits, cluster }: Run): Promise<Problem | undefined> {
+  const root = traits.takesOverCluster ? undefined : wantedRoot(cluster)
   if (!root?.isTrusted || (await installedCompanyRoot(cluster))) return
   const recorded = new Set(recordFile(cluster).map(({ serial }) => serial))
   if (currentCas(cluster).every(({ name, serial }) => name !== 'client' || recorded.has(serial))) return

@@ -22,7 +22,7 @@ const losesNames = async (member: Host) => {
 export async function decideOnEndpoints(run: Run) {
   const { cluster } = run
   // After a disaster, the load balancers may be lost too.
-  if (run.name === '09-restore' || hasProvidedCertificates(cluster, 'client')) return
+  if (run.traits.restores || hasProvidedCertificates(cluster, 'client')) return
   const losing = await hostsWhere(reachable(run.members), losesNames)
   if (!losing.length) return
   const withVirtualIp = cluster.virtualAddress

@@ -36,16 +36,17 @@ import { standbyFirst, virtualIpInUse, virtualIpNotOnOneHost } from '../../etcd/
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 
 /** A new load balancer opens a port to the cluster. But a machine that gets a new member may also get its HAProxy. */
-export async function wouldInstallHaproxy({ name, cluster, loadBalancers }: Run) {
+export async function wouldInstallHaproxy(run: Run) {
+  const { traits, cluster, loadBalancers } = run
   const fresh = await hostsWhere(reachable(loadBalancers), async host => !(await hasHaproxy(host)))
   // 11-members installs the backup service last, so a member without it may be from an interrupted run.
   const isNew = async (member: Member) =>
-    isEmpty(member) || (name === '11-members' && !(await member.file(`/etc/systemd/system/${backupService}`)))
+    isEmpty(member) || (traits.changesMembers && !(await member.file(`/etc/systemd/system/${backupService}`)))
   if (!fresh.length) return
   const joining = await hostsWhere(reachable((await inspect(cluster)).members), isNew)
   const added = fresh.filter(host => !joining.some(({ machine }) => machine === host.machine))
   if (!added.length) return
-  return refused(`${name} would also set up HAProxy on ${names(added)}`, {
+  return refused(`${run.name} would also set up HAProxy on ${names(added)}`, {
     because: 'that opens a new port to the cluster',
     next: [
       `remove ${names(added)} from loadBalancers, and run the same command again. Afterwards, undo that edit and run:`,
@@ -55,8 +56,8 @@ export async function wouldInstallHaproxy({ name, cluster, loadBalancers }: Run)
 }
 
 /** The --yes of an upgrade, a rotation or a change of members does not agree to the end of another service. */
-export function wouldEndOtherServices({ name, loadBalancers }: Run, driftOf: (host: Host) => Promise<Drift>) {
-  return reachable(loadBalancers).map(async host => {
+export function wouldEndOtherServices(run: Run, driftOf: (host: Host) => Promise<Drift>) {
+  return reachable(run.loadBalancers).map(async host => {
     const { changes } = await driftOf(host)
     const change = changes.find(({ losses, refusalWithoutAdopt }) => losses && !refusalWithoutAdopt)
     const loss = change?.losses?.[0]
@@ -64,7 +65,7 @@ export function wouldEndOtherServices({ name, loadBalancers }: Run, driftOf: (ho
     const [path, unit] = change.resource.endsWith(haproxyConfig)
       ? [haproxyConfig, 'haproxy']
       : [keepalivedConfig, 'keepalived']
-    return refused(`${name} would also remove ${listedFew(loss.items)} from ${host.name}`, {
+    return refused(`${run.name} would also remove ${listedFew(loss.items)} from ${host.name}`, {
       because: 'that is in a managed file, but not in its template',
       // 07-haproxy refuses to run while the inventory has another version or other members.
       next: [

@@ -51,7 +51,7 @@ export async function checkPrerequisites(run: Run<'now'>, hosts: Host[]) {
 }
 
 /** A missing disk fails only a run that cannot do its own job. That run first does all its other work. */
-async function reportMissingDisks({ name, members, options, report, atEnd }: Run<'now'>, mounted: Host[]) {
+async function reportMissingDisks({ traits, members, options, report, atEnd }: Run<'now'>, mounted: Host[]) {
   const missing = await unmountedBackups(members)
   if (!missing) return
   const isNow = options.own.has('now')
@@ -59,7 +59,7 @@ async function reportMissingDisks({ name, members, options, report, atEnd }: Run
     ...missing.details,
     next: [missing.details.next, 'Then run:', runbookCommand('08-backup', isNow && '--now')],
   }
-  if (isNow ? !mounted.length : ['08-backup', 'all'].includes(name))
+  if (isNow ? !mounted.length : traits.managesBackups)
     atEnd(() =>
       stopIf(
         refused(missing.message, { ...details, state: 'only the backups of these members were left out' }),

@@ -18,7 +18,7 @@ import { backupTimeout, runService } from '../../etcd/backup/service.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { copyService } from '../../etcd/inventory/paths.ts'
-import { mayEnd } from '../../etcd/inventory/protections.ts'
+import { mayEnd, PKI_COPIES } from '../../etcd/inventory/protections.ts'
 import { CA_KINDS, hasProvidedCertificates } from '../../etcd/pki/ca.ts'
 
 // backup.elsewhere. It installs templates/etcd-backup-copy.sh and its service.
@@ -33,7 +33,7 @@ export function copySettings({ cluster }: Host) {
 export async function endPkiCopies(run: Run) {
   const { cluster, changeStore } = run
   if (!hasLostPkiCopies(cluster)) return
-  const losses = [protection('the copies of pki/ (backup.elsewhere.pki)')]
+  const losses = [protection(PKI_COPIES)]
   if (await mayEnd(run, [{ host: { name: 'here' }, losses }]))
     await changeStore('End the copies of pki/', () => forgetPkiCopies(cluster))
 }

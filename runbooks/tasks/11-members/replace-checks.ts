@@ -81,7 +81,7 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
   await check(
     'Check that the other members are a healthy majority',
     firstFailure(
-      unfinishedOperation({ ...state, members: others }, run.name),
+      unfinishedOperation({ ...state, members: others }, run.traits),
       refusedEtcdctl(others),
       cannotReplace(hosts),
     ),

@@ -129,6 +129,19 @@ test('the guide has each name that etcd/index.ts exports', async () => {
   )
 })
 
+/** The lines of the product that match, each with its file. */
+const linesWith = (pattern: RegExp) =>
+  [...sources].flatMap(([path, text]) =>
+    text.split('\n').flatMap(line => (pattern.test(line) ? `${path}: ${line.trim()}` : [])),
+  )
+
+test('only messages use the name of the running runbook: a condition asks for a trait', () => {
+  const outsideOfMessage = /(?<!\$\{[^}]*)\brun\.name\b/
+  const destructured = /\{[^{}]*(?<![.\w])name\b[^{}]*\}(: \w*Run\b| = run$)/
+  const compared = /\bname [!=]== '\d\d-|\d\]-.*\.test\(name\)/
+  assert.deepEqual([outsideOfMessage, destructured, compared].flatMap(linesWith), [])
+})
+
 test('only all.ts includes the whole of 06-tls and 07-haproxy, which migrate and revoke', () => {
   const includers = [...sources].flatMap(([path, text]) =>
     /include\((tls|haproxy)\b/.test(text) ? path : [],

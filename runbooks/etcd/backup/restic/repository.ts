@@ -144,12 +144,12 @@ export const repositoryId = async (settings: Elsewhere): Promise<string | undefi
 
 /** A repository that had copies is missing. Only 08-backup asks, because the --yes of a nightly job must not agree. */
 export const confirmNewRepository = async (
-  { name, agree }: Run,
+  { traits, agree }: Run,
   { repository }: Elsewhere,
 ): Promise<void> => {
   const gone = `${repository} is gone, with all earlier copies`
   const because = 'its volume may not be mounted, and a later mount would hide new copies'
-  if (name === '08-backup')
+  if (traits.managesBackups && traits.appliesInventory !== 'whole')
     return agree(`${gone}. Check first that its volume is mounted. Create an empty repository?`)
   const next = [
     'mount it on its server. Then copy again, or create an empty repository:',

@@ -4,6 +4,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../../lib/errors/problem.ts'
 import type { Runbook } from '../../../../../lib/steps/run.ts'
+import backupRunbook from '../../../../../runbooks/08-backup.ts'
+import clientAccess from '../../../../../runbooks/13-client-access.ts'
+import all from '../../../../../runbooks/all.ts'
 import { backUpPki, checkPki, isPkiCopyOutdated } from '../../../../../runbooks/etcd/backup/restic/pki.ts'
 import { copyState } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { updateResticCopies } from '../../../../../runbooks/tasks/08-backup/restic.ts'
@@ -16,8 +19,9 @@ import { simulateServices } from '../../network/fixture.ts'
 import { manifestAt } from '../fixture.ts'
 import { fake, MISSING, put } from './fake-restic.ts'
 
-const named = (name: string, script: Runbook['script']): Runbook => ({
-  ...{ name, number: name.slice(0, 2), title: 'Test', summary: '', examples: [] },
+/** A run of this runbook that has only these steps. */
+const runOf = ({ name, number, traits }: Runbook, script: Runbook['script']): Runbook => ({
+  ...{ name, number, traits, title: 'Test', summary: '', examples: [] },
   script,
 })
 
@@ -44,7 +48,7 @@ esac`),
     w,
     spec,
     id: join(store, 'id'),
-    copy: (name = '13-client-access') => w.run(named(name, run => backUpPki(run))),
+    copy: (runbook: Runbook = clientAccess) => w.run(runOf(runbook, run => backUpPki(run))),
     addClient: () => writeFileSync(join(directory, 'app.crt'), 'new'),
     stop: () => writeFileSync(join(store, 'down'), ''),
   }
@@ -60,7 +64,8 @@ test('the first repository for pki/ needs no question, and only 08-backup may cr
   assert.deepEqual([exit, message, w.asked], [5, 'rest:pki is gone, with all earlier copies', []])
   assert.match(adviceText(details.next), /^mount it.*08-backup/s)
   w.onAsked(() => assert.equal(existsSync(id), false))
-  assert.equal(await copy('08-backup'), 1)
+  await assert.rejects(copy(all), { message: /is gone/ })
+  assert.equal(await copy(backupRunbook), 1)
   assert.match(w.asked.join(), /^rest:pki is gone.*mounted.*Create an empty repository\?$/)
 })
 
@@ -90,7 +95,7 @@ test('an outage of the repository fails only a run that has changed pki/', async
   stop()
   assert.equal(await copy(), 0)
   addClient()
-  await assert.rejects(copy('08-backup'), ({ details }: Problem) =>
+  await assert.rejects(copy(backupRunbook), ({ details }: Problem) =>
     /has no current copy/.test(details.state!),
   )
   assert.deepEqual(w.asked, [])
@@ -99,7 +104,8 @@ test('an outage of the repository fails only a run that has changed pki/', async
 test('the repository for backups is created again only after a question', async () => {
   const { spec, id } = site()
   const w = simulateServices(spec, {}, { functions: FUNCTIONS })
-  const backUp = () => w.run(named('08-backup', run => updateResticCopies(run, run.members, run.members[0])))
+  const backUp = () =>
+    w.run(runOf(backupRunbook, run => updateResticCopies(run, run.members, run.members[0])))
   await backUp()
   assert.deepEqual([existsSync(id), w.asked], [true, []])
   w.write('etcd1', `${copyState}/copied`, JSON.stringify(manifestAt('07:00')))
