@@ -1,16 +1,4 @@
-import { randomBytes } from 'node:crypto'
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { type Details, Problem, usage } from '../errors/problem.ts'
 import { command } from '../util/quote.ts'
 
@@ -49,31 +37,3 @@ export const textOf = (path: string): string | undefined =>
 /** A timestamped path for the old version of a file or directory. */
 export const backupPath = (path: string): string =>
   `${path}.before-${new Date().toISOString().replace(/[-:.]/g, '')}`
-
-/** Calls fsync(2) on a file or directory. */
-export const sync = (path: string): void => {
-  const handle = openSync(path, 'r')
-  try {
-    fsyncSync(handle)
-  } finally {
-    closeSync(handle)
-  }
-}
-
-/** Writes a file atomically and durably. */
-export const replaceFile = (path: string, content: string | Buffer, mode: number): void => {
-  const part = join(dirname(path), `.${basename(path)}.${randomBytes(6).toString('hex')}.part`)
-  try {
-    writeFileSync(part, content, { flag: 'wx', mode })
-    sync(part)
-    renameSync(part, path)
-  } finally {
-    rmSync(part, { force: true })
-    sync(dirname(path))
-  }
-}
-
-/** Like `replaceFile`, but keeps an existing file. The cluster lock prevents a race between runs. */
-export const writeOnce = (path: string, content: string | Buffer, mode: number): void => {
-  if (!existsSync(path)) replaceFile(path, content, mode)
-}

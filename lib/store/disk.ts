@@ -10,7 +10,7 @@ import {
   statSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
-import { replaceFile, sync } from '../resources/local-files.ts'
+import { replaceFile, sync } from '../util/durable.ts'
 
 /** `mode` has only the permissions. `modified` is in milliseconds. */
 export type Status = { isDirectory: boolean; mode: number; modified: number }

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { failed } from '../../../lib/errors/problem.ts'
-import { replaceFile } from '../../../lib/resources/local-files.ts'
+import { replaceFile } from '../../../lib/util/durable.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
 import type { WithStore } from '../pki/store.ts'

@@ -2,8 +2,9 @@ import { join, relative } from 'node:path'
 import { failed, refused } from '../../../lib/errors/problem.ts'
 import { unifiedDiff } from '../../../lib/output/diff.ts'
 import { MANAGED, requireHeader } from '../../../lib/resources/files.ts'
-import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
+import { textOf } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { replaceFile } from '../../../lib/util/durable.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
 
 /** A step that writes local files, given by name, if they differ. The folder is managed if one of them has the header. */

@@ -56,8 +56,8 @@ test('a file imports only from its own layer and from lower layers, and from no 
 /** The files that change local files without the store of a run, and what they change. Nothing of that is in pki/. */
 const OTHER_WRITERS = {
   'lib/output/run-record.ts': 'the records of runs',
-  'lib/resources/local-files.ts': 'what its callers name',
   'lib/store/disk.ts': 'what the store names',
+  'lib/util/durable.ts': 'what its callers name',
   'lib/util/untracked.ts': 'what its callers name',
   'runbooks/etcd/backup/fetch.ts': 'fetched backups',
   'runbooks/etcd/backup/restic/new-files.ts': 'the files of init, and known hosts',

@@ -2,7 +2,7 @@ import { lstatSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, statSync, writeFi
 import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import { failed, Problem, usage } from '../../../../lib/errors/problem.ts'
-import { sync } from '../../../../lib/resources/local-files.ts'
+import { sync } from '../../../../lib/util/durable.ts'
 import { attempt } from '../../../../lib/util/functions.ts'
 
 // Creates local files next to the inventory: all of them or none, and never in place of another file.
