@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
-import { readFileSync, rmSync } from 'node:fs'
+import { createPrivateKey } from 'node:crypto'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Event } from '../../../../lib/output/events.ts'
 import { HEADER } from '../../../../lib/resources/files.ts'
@@ -181,4 +182,14 @@ test('a TLS migration hands out the folders before it asks to stop serving http'
   assert.deepEqual(named(text), EVERY_CLIENT)
   assert.match(text, /Pause Patroni before its restart.*“Restart Patroni” in docs\/patroni.md/)
   assert.equal(await w.run(writeFolders), 0)
+})
+
+test('a dry run that has not unlocked the CA key names the outdated folders, and needs no passphrase', async () => {
+  const { w, demo } = await withFolders()
+  const path = `${demo.pki.directory}/client-ca.key`
+  const locked = { type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'secret' } as const
+  writeFileSync(path, createPrivateKey(readFileSync(path)).export(locked))
+  rmSync(clientFolders(demo)[0]!.ca)
+  assert.equal(await w.run(updateClientCredentials, ['--dry-run']), 0)
+  assert.match(warnings(w), /Cannot update .* yet: this runbook does not unlock the CA key/)
 })

@@ -9,6 +9,7 @@ import { runbook } from '../../../../runbooks/etcd/launcher/runbook.ts'
 import { site } from '../../etcd/clients/site.ts'
 import { slowTest } from '../../simulation/slow.ts'
 import { discovery, KUBESPRAY, unmanaged } from '../17-adopt/fixture.ts'
+import { ACCESS, siteAt } from '../nodes/fixture.ts'
 import { clone, withRestic } from '../ways-in/fixture.ts'
 import { emptyHosts, secured } from './fixture.ts'
 
@@ -28,6 +29,21 @@ describe('A change of pki/ needs the lock', () => {
     assert.equal(await w.run(all), 0)
     assert.ok(readFileSync(record, 'utf8').includes(retired))
   })
+
+  test(
+    'a run with nothing to do leaves the copies of the records on the hosts to the next run',
+    slowTest(),
+    async () => {
+      const s = await siteAt()
+      await s.run('12-rotate-certificates')
+      const copies = ['nodes', 'revoked-serials'].map(s.local)
+      for (const path of copies) rmSync(path)
+      s.w.lockedBy.set('etcd1', HOLDER)
+      const changes = await s.run(ACCESS).finally(() => s.w.lockedBy.clear())
+      assert.deepEqual([changes, copies.map(existsSync)], [0, [false, false]])
+      assert.deepEqual([await s.run(ACCESS), copies.map(existsSync)], [0, [true, true]])
+    },
+  )
 
   test('a run without the lock leaves the marker file of a revocation', async () => {
     const { w, directory } = await site()
