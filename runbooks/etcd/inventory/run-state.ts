@@ -47,7 +47,7 @@ export const newRunState = (): RunState => ({
 type Settings = Pick<ClusterSpec, 'etcd' | 'install' | 'backup'>
 
 /** A cluster of the inventory in one run. */
-export type RunSpec = ClusterSpec & {
+export type RunSpec = Readonly<ClusterSpec> & {
   readonly runState: RunState
   /** Replaces values of the inventory for the rest of the run, in every copy of the cluster. */
   readonly override: <Section extends keyof Settings>(

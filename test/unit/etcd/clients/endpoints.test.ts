@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { HEADER } from '../../../../lib/resources/files.ts'
+import { except } from '../../../../lib/steps/host.ts'
 import { strandedClients } from '../../../../runbooks/etcd/clients/endpoints.ts'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { emptyCluster } from '../pki/running-cluster.ts'
@@ -29,8 +30,9 @@ const change = async (
   if (moves) w.write('etcd3', configFile, `${HEADER}\nadvertise-client-urls: https://10.0.0.53:2379\n`)
   await w.run(({ cluster, check }) => {
     if (moves) Object.assign(cluster.members[2]!, { address: '10.0.0.14', peerAddress: '10.0.0.14' })
-    const leaving = moves ? [] : cluster.members.splice(2)
-    return check('Check clients', strandedClients(cluster, leaving, updated))
+    const leaving = moves ? [] : cluster.members.slice(2)
+    const staying = { ...cluster, members: except(cluster.members, leaving) }
+    return check('Check clients', strandedClients(staying, leaving, updated))
   })
   return JSON.stringify(w.events)
 }

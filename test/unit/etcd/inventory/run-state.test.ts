@@ -17,9 +17,11 @@ test('an earlier inspection has the later state and overrides of its run, and th
   )
 })
 
-test('a run cannot assign to its inventory', async () => {
+test('a run cannot assign to its inventory, its cluster or an inspection', async () => {
   await simulate(cluster()).run(async ({ cluster }) => {
-    for (const part of [cluster.etcd, cluster.etcd.config, cluster.backup, cluster.pki, cluster.warnings])
+    const { etcd, backup, pki, warnings, members } = cluster
+    const connected = [cluster, members, members[0]!.ssh, await inspect(cluster)]
+    for (const part of [etcd, etcd.config, backup, pki, warnings, ...connected])
       assert.throws(() => Object.assign(part, { 0: 'other' }), TypeError)
     assert.throws(() => Object.assign(cluster.etcd, { version: '3.5.16' }), TypeError)
   })

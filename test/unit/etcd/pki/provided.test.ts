@@ -110,8 +110,8 @@ test('a certificate is installed again only if its file changes', needs('openssl
 test('a provided certificate is recorded before its upload', needs('openssl'), async () => {
   const cluster = providedCertificates().demo()
   await prepareCertificates(cluster, {}, NO_PROMPTS)
-  const host = await memberWith(cluster)
-  host.cluster.store = writable(cluster).store
+  const member = await memberWith(cluster)
+  const host = { ...member, cluster: { ...member.cluster, store: writable(cluster).store } }
   const [server] = await hostCertificates(host)
   await uploadsOf((await server!(host))!)
   assert.deepEqual(

@@ -26,7 +26,7 @@ test('a wait shows its reason once, and its error names the limit', async () => 
 test('the wait for peer connections ends with the error of a member that has crashed', async () => {
   const crashed = { unit: { SubState: 'auto-restart' }, outputs: { last_etcd_errors: 'bad cipher' } }
   const problem = await asked(cluster(), [crashed], ({ members }) => {
-    const run: Partial<Run> = { cluster: members[0]!.cluster }
+    const run: Partial<Run> = { cluster: members[0]!.cluster, traits: {} }
     return firstFailure(etcdService(run as Run).unavailable?.(members[0]!))
   })
   assert.equal(problem?.details.output, 'bad cipher')
