@@ -243,7 +243,7 @@ async function downgradeStoppedMembers({ cluster, ensure }: Run) {
 async function convertStorage({ cluster, members, options, change, check }: Run) {
   const target = minor(cluster.etcd.version)
   const reports = async (member: Host, json: string) =>
-    (await member.output(sh`etcdctl endpoint status -w json`))?.includes(json)
+    (await member.output(sh`etcdctl endpoint status -w json`)).includes(json)
   const notConverted = async (member: Host) =>
     !(await reports(member, `"storageVersion":"${target}.0"`)) &&
     refused(`${member.name} has not converted its data to the ${target} format`, {

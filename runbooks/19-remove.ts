@@ -278,7 +278,7 @@ async function removeUser({ cluster, change, report }: RemoveRun, machines: Host
     `/lib/systemd/system/${paths.UNIT}`,
   ]
   const hasUnusedUser = async (host: Host) =>
-    (await host.output('getent passwd etcd'))?.includes(MANAGED) &&
+    (await host.output('getent passwd etcd || [ $? = 2 ]')).includes(MANAGED) &&
     !(await Promise.all(otherUnits.map(host.file))).some(Boolean)
   const { dataBase, walBase } = cluster.etcd
   const remove = async (host: Host) => {

@@ -63,7 +63,7 @@ export const wouldExposeFiles = async (
   // stat prints UNKNOWN for an ID without a name.
   const group =
     admits(found, found.group) && /^(?!UNKNOWN$)\w[\w.-]*$/.test(found.group) ? found.group : 'root'
-  const listed = await host.output(sh`unprotected_files ${path} ${group} || read_failed find`)
+  const listed = await host.output(sh`unprotected_files ${path} ${group}`)
   const files = linesOf(listed).filter(file => !isManaged?.(file))
   if (!files.length) return
   const what = count(files.length, 'unmanaged file')

@@ -59,16 +59,18 @@ type FileOptions = Partial<Attributes> & {
 }
 
 /** Whether a configuration file is unchanged since the package `name` installed it. */
-export const isAsPackaged = async (host: Host, path: string, name: string): Promise<boolean> =>
-  (await host.output(`if command -v dpkg-query; then
-  dpkg-query -W -f '\${Conffiles}\\n' ${name} | grep "^ ${path} $(md5sum <${path} | cut -c1-32)"
+export const isAsPackaged = (host: Host, path: string, name: string): Promise<boolean> =>
+  host.test(`if command -v dpkg-query; then
+  files=$(dpkg-query -W -f '\${Conffiles}\\n' ${name}) || exit
+  printf '%s\\n' "$files" | grep "^ ${path} $(md5sum <${path} | cut -c1-32)"
 else
+  command -v rpm || exit 1
   rpm -q --list ${name} | grep -xF ${path} && ! rpm -V ${name} | grep " ${path}$"
-fi`)) !== undefined
+fi`)
 
 /** Whether a file has this text. The content does not leave the host. */
-export const contains = async (host: Host, path: string, text = MANAGED): Promise<boolean> =>
-  (await host.output(sh`test -f ${path} && grep -qaF -e ${text} ${path}`)) !== undefined
+export const contains = (host: Host, path: string, text = MANAGED): Promise<boolean> =>
+  host.test(sh`test -f ${path} && grep -qaF -e ${text} ${path}`)
 
 /** systemd finds a unit by its name. So a new file in `UNITS` hides a unit in another directory (systemd.unit(5)). */
 const hiddenUnit = async (host: Host, path: string) => {

@@ -5,7 +5,7 @@
 # So a client can choose how an entry starts. An entry counts only if the previous entry of its stream ended a line.
 # That entry is unknown at the start of the output, and after the rate limit. Messages of systemd have no stream.
 journal_lines() { # UNIT ENTRIES: prints the first 4096 bytes of each line. Leaves out lines with control characters
-  journalctl -q -u "$1" -n "$2" -o export --output-fields=MESSAGE,_STREAM_ID,_LINE_BREAK 2>/dev/null | cut -b -4104 | awk '
+  journalctl -q -u "$1" -n "$2" -o export --output-fields=MESSAGE,_STREAM_ID,_LINE_BREAK | cut -b -4104 | awk '
     function end_entry() {
       if (text != "" && (stream == "" || (stream in ended ? ended[stream] : saw_start))) print text
       if (stream != "") ended[stream] = !is_split

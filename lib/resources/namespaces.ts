@@ -7,7 +7,7 @@ import { file } from './files.ts'
 
 /** Whether the kernel refuses this type of namespace now, or from the next boot on. Undefined if it allows them. */
 export const namespacesDisabled = async (host: Host, type: 'user' | 'mnt' | 'uts') => {
-  const lines = linesOf(await host.output('disabled_namespaces || read_failed awk 127'))
+  const lines = linesOf(await host.output('disabled_namespaces'))
   return (['now', 'boot'] as const).find(when => lines.includes(`${type} ${when}`))
 }
 

@@ -11,9 +11,9 @@ connected() { # PORT: prints the remote address of each connection
 }
 
 probe_ports() { # ADDRESS/PORT...: prints each with `open`, `refused` or, after 3 s, `filtered`
-  command -v bash >/dev/null || return 0
   # shellcheck disable=SC2016 # expands in bash, which writes whole lines
-  answers=$(timeout 3 bash -c 'for to; do (exec 3<>"/dev/tcp/$to" && printf "/%s: open\n" "$to") & done; wait' bash "$@" 2>&1) || :
+  answers=$(timeout 3 bash -c 'for to; do (exec 3<>"/dev/tcp/$to" && printf "/%s: open\n" "$to") & done; wait' bash "$@" 2>&1) ||
+    [ $? = 124 ] || { printf '%s\n' "$answers" >&2 && return 2; }
   for to; do
     case $answers in
       *"/$to: open"*) printf '%s\n' "$to open" ;;

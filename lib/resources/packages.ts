@@ -7,7 +7,7 @@ import { whileHeld } from './systemd.ts'
 
 /** @throws Problem exit 1 on a host with neither */
 export const packageManager = async (host: Host): Promise<'apt' | 'dnf'> => {
-  const path = await host.output('command -v apt-get || command -v dnf')
+  const path = await host.output('command -v apt-get || command -v dnf || :')
   if (path) return path.endsWith('dnf') ? 'dnf' : 'apt'
   throw failed(`${host.name} has neither apt-get nor dnf`, {
     state: 'no package was changed',
@@ -49,13 +49,14 @@ export const osPackage =
   }
 
 /** Whether dpkg or rpm lists the package as installed. */
-const hasPackage = async (host: Host, name: string): Promise<boolean> =>
-  (await host.output(sh`if command -v dpkg-query; then
-  status=$(dpkg-query -W -f '\${db:Status-Status}' ${name}) || read_failed dpkg-query 1
+const hasPackage = (host: Host, name: string): Promise<boolean> =>
+  host.test(sh`if command -v dpkg-query; then
+  status=$(dpkg-query -W -f '\${db:Status-Status}' ${name}) || exit
   [ "$status" = installed ]
 else
+  command -v rpm || exit 1
   rpm -q ${name}
-fi`)) !== undefined
+fi`)
 
 /** The packages that an upgrade would install. @throws Problem exit 1 if apt-get or dnf fails */
 export const pendingUpgrades = async (host: Host): Promise<string[]> => [

@@ -3,7 +3,7 @@
 # test(1) cannot distinguish a missing file from a failed disk. Only the error message can.
 ignore_missing() { # COMMAND...: exits if it fails for any reason other than a missing file
   "$@" 2>"$SESSION/errors" && return
-  if [ $? != 1 ] || [ ! -s "$SESSION/errors" ]; then die "$1 failed. $(tail -n 1 "$SESSION/errors")"; fi
+  if [ $? -gt 2 ] || [ ! -s "$SESSION/errors" ]; then die "$1 failed. $(tail -n 1 "$SESSION/errors")"; fi
   while read -r error; do
     case $error in *': No such file'* | *': No such process'* | *': Not a directory'*) ;; *) die "$error" ;; esac
   done <"$SESSION/errors"
@@ -32,11 +32,8 @@ print_texts() { # SEPARATOR PATH...: prints the numbers of the regular files, th
   ignore_missing cat -- "$@"
 }
 
-# For host.output, where a failure usually means "no": `getent passwd etcd || read_failed getent 2`.
-read_failed() { # NAME [CODE...]: fails the read with its last errors, unless the last exit code is one of these
-  code=$?
-  case " $* " in *" $code "*) return "$code" ;; esac
-  last_lines 3 <"$SESSION/read" >&5
-  printf '%s\n' "$1 exited with code $code" >&5
-  exit 125
+end_of_read() { # EXIT_CODE SEPARATOR: prints the separator and the last errors of a script, and returns its exit code
+  printf '\n%s\n' "$2"
+  [ ! -s "$SESSION/read" ] || { head -c -4096 "$SESSION/read" | head -c 1024 && tail -c 4096 "$SESSION/read"; }
+  return "$1"
 }

@@ -1,22 +1,27 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { allProblems, Problem, type Problems, stopIf } from '../errors/problem.ts'
+import { isFailedRead } from '../ssh/read-error.ts'
 import type { Cluster } from './host.ts'
 
 /**
  * Repeats a check with new facts until it passes or `seconds` are over, and shows what it waits for.
  * Returns the remaining problems and warnings. A step that only lists its commands does not wait.
+ * @throws Problem exit 1 if a read of the check still fails at the end
  */
 export const waitFor = async (cluster: Cluster, check: () => Problems, seconds = 30): Promise<Problem[]> => {
   if (cluster.isPlan()) return []
   const deadline = Date.now() + seconds * 1000
   let shown: string | undefined
   for (;;) {
-    const problems = await allProblems(check())
+    const problems = await allProblems(check()).catch(error => {
+      if (isFailedRead(error) && Date.now() < deadline) return [error]
+      throw error
+    })
     const failure = problems.find(({ level }) => level === 'fail')
     if (!failure) return problems
 
     const { exit, message, kind, details } = failure
-    if (Date.now() >= deadline) {
+    if (Date.now() >= deadline && !isFailedRead(failure)) {
       const because = [details.because, `the wait timed out after ${seconds} s`].filter(Boolean).join('; ')
       return problems.with(
         problems.indexOf(failure),

@@ -1,8 +1,7 @@
 # shellcheck shell=sh
 
 analyze_calendar() { # SCHEDULE: prints the next 1000 times, or the error. systemd before 242 prints only the first time
-  command -v systemd-analyze >/dev/null || return 0
-  TZ=UTC systemd-analyze calendar --iterations=1000 "$1" 2>/dev/null || TZ=UTC systemd-analyze calendar "$1" 2>&1 || :
+  TZ=UTC systemd-analyze calendar --iterations=1000 "$1" 2>/dev/null || TZ=UTC systemd-analyze calendar "$1" 2>&1 || [ $? = 1 ]
 }
 
 backup_failed() { # UNIT: exits with the log of its last run

@@ -99,8 +99,10 @@ export const currentContent = async (cluster: Cluster): Promise<RevisionAndKeys>
   if (reported > MANY_KEYS) return { revision, keys: reported }
   // The response counts all keys despite the limit. A serializable read needs no quorum.
   const countKeys = sh`etcdctl get '' --prefix --keys-only --limit=1 --consistency=s -w json`
-  const response = await hosts[revisions.indexOf(revision)]!.output(countKeys)
-  const counted = parseJson<{ count?: number }>(response, { header: /^{/, count: optional(INTEGER) })
+  const { text, failure } = await hosts[revisions.indexOf(revision)]!.tryOutput(countKeys)
+  // The number only describes the data, and a restore must not need it.
+  if (failure) return { revision }
+  const counted = parseJson<{ count?: number }>(text, { header: /^{/, count: optional(INTEGER) })
   return { revision, keys: counted && (counted.count ?? 0) }
 }
 

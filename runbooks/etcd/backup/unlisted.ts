@@ -2,6 +2,7 @@ import { readdirSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { allProblems, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { ifUnread } from '../../../lib/ssh/read-error.ts'
 import { asName } from '../../../lib/steps/answers.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
@@ -40,9 +41,9 @@ export const unlistedOnMember = async (host: Host): Promise<Problem | undefined>
   if (await backupsHang(host)) return warning(`The backup directory of ${name} hangs, ${LEFT_OUT}`)
   const [output, installed] = await Promise.all([
     host.output(listManifests(cluster)),
-    installedPath(host, 'DIRECTORY').catch(() => false),
+    installedPath(host, 'DIRECTORY').catch(ifUnread(false)),
   ])
-  if (output === undefined || output.endsWith('unread'))
+  if (output.endsWith('unread'))
     return warning(`Cannot read all backups on ${name}, ${LEFT_OUT}`, {
       next: [
         'to see the error:',
@@ -102,7 +103,7 @@ const unlistedCopies = async (cluster: Cluster) => {
 export const otherDirectories = async (cluster: Cluster) => {
   const found = await onAll(reachable(cluster.members), async host => {
     // `unlistedOnMember` reports a failed read.
-    const directory = await installedPath(host, 'DIRECTORY').catch(() => undefined)
+    const directory = await installedPath(host, 'DIRECTORY').catch(ifUnread(undefined))
     if (!directory?.endsWith(`/${cluster.name}`) || directory === backupDirectory(cluster)) return []
     const hangs = await backupsHang(host, directory)
     const [newest] = hangs ? [] : goodBackups(cluster, await host.output(listManifests(cluster, directory)))

@@ -18,7 +18,7 @@ auth_state() { # CERTIFICATE KEY: prints `on`, `off`, or etcdctl's error
         etcdctl --cert="$1" --key="$2" get x --consistency=s && etcdctl --user='no such:user' get x --consistency=s
       } 2>&1 >/dev/null) && echo off && return
       case $error in
-        *'permission denied'* | *'user name is empty'* | *'authentication failed'*) echo on ;;
+        *'etcdserver: permission denied'* | *'user name is empty'* | *'authentication failed'*) echo on ;;
         *) printf '%s\n' "$error" | last_lines 1 ;;
       esac
       ;;

@@ -42,11 +42,11 @@ async function faultOfService(host: Host, name: string) {
   if (LoadState === 'not-found' || (ActiveState === 'inactive' && UnitFileState === 'static')) return
   if (ActiveState !== 'active' && ActiveState !== 'reloading') return 'does not run'
   if (MainPID === '0' || !INTEGER.test(MainPID)) return
-  if ((await host.output(sh`has_stayed_up ${MainPID}`)) === undefined) return 'has not stayed up'
+  if (!(await host.test(sh`has_stayed_up ${MainPID} || exit 1`))) return 'has not stayed up'
 }
 
 async function faultOfProgram(host: Host, name: string) {
-  const connected = await host.output(sh`connected_programs ${portsOf(host)} || read_failed ss`)
+  const connected = await host.output(sh`connected_programs ${portsOf(host)}`)
   if (!linesOf(connected).includes(name)) return 'is not connected to etcd'
 }
 
@@ -87,7 +87,7 @@ export const brokenClients = (cluster: Cluster, stopping?: Host[]): Promise<Prob
 export async function recordLocalClients(host: Host, units: string[] = []): Promise<void> {
   const others = machinesOf(host.cluster).filter(({ machine }) => machine !== host.machine)
   const [connected, earlier, ...ofOthers] = await Promise.all([
-    host.output(sh`local_clients ${portsOf(host)} || read_failed local_clients`),
+    host.output(sh`local_clients ${portsOf(host)}`),
     ...[host, ...others].map(unverifiedClients),
   ])
   // The operator may have repaired the clients at which an earlier run has stopped.

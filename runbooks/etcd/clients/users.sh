@@ -27,13 +27,13 @@ remember() { # LINES...: the first line is a version from before the answers. A 
 }
 
 # etcd denies a permission only after a login. While authentication is off, it accepts every password.
-login_error() { # NAME [PASSWORD_UPLOAD [PROOF]]: prints etcdctl's error, if any. Without an upload, the password is wrong
+login_error() { # NAME [PASSWORD_UPLOAD [PROOF]]: prints etcdctl's error, or nothing after a success. Without an upload, the password is wrong
   known=$([ $# != 3 ] || cat "$USERS_RECORD" 2>/dev/null) || known=''
   error=$(
     if [ $# = 1 ]; then echo no-such-password; else cat "$SESSION/$2"; fi |
       { etcdctl --user="$1" get x >/dev/null; } 2>&1
-  ) || :
-  case $error in *'permission denied'*) [ -z "$known" ] || remember "$known" "login $3" ;; esac
+  ) && error='' || error=${error:-etcdctl exited with code $?}
+  case $error in *'etcdserver: permission denied'*) [ -z "$known" ] || remember "$known" "login $3" ;; esac
   printf '%s\n' "$error"
 }
 

@@ -1,5 +1,6 @@
 import { failed, type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
+import { asValue, ifUnread } from '../../../lib/ssh/read-error.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { inParts } from '../../../lib/steps/parts.ts'
@@ -63,6 +64,7 @@ const listUsersAndRoles = async (member: Host, names: string[]): Promise<string[
   const lines = linesOf(await member.output(sh`users_and_roles ${member.cluster.etcd.metricsPort} ${names}`))
   if (lines.at(-1) !== 'complete')
     throw failed(`Cannot list the users and roles on ${member.name}`, {
+      kind: 'failed-read',
       output: lastLinesOf(lines.join('\n'), 3),
       next: runbookCommand('status'),
     })
@@ -122,13 +124,19 @@ export const MOST_USERS = 50
 /** Names of users for a message. */
 export const describeUsers = (users: string[]): string => listedFew(users.map(asWord), MOST_USERS)
 
-const readAuthState = (member: Host) =>
-  member.output(sh`auth_state ${pair('server').certificate} ${pair('server').key}`)
+/** etcdctl has printed an error that does not show whether authentication is on. */
+export const unknownAuth = (errors: string): Problem =>
+  failed('Cannot read whether authentication is on', {
+    kind: 'failed-read',
+    output: lastLinesOf(errors, 1) || undefined,
+    next: ['find the cause, then run the same command again:', runbookCommand('status')],
+  })
 
-/** Undefined if the member does not answer. */
-export const isAuthEnabled = async (member: Host): Promise<boolean | undefined> => {
-  const state = await readAuthState(member)
-  return state === 'on' || state === 'off' ? state === 'on' : undefined
+/** @throws Problem exit 1 if the member does not answer */
+export const isAuthEnabled = async (member: Host): Promise<boolean> => {
+  const state = await member.output(sh`auth_state ${pair('server').certificate} ${pair('server').key}`)
+  if (state !== 'on' && state !== 'off') throw unknownAuth(state)
+  return state === 'on'
 }
 
 /** Whether the clients of the inventory need authentication. Without clients, an existing cluster may still lack it. */
@@ -138,33 +146,29 @@ export const wantsAuth = (cluster: ClusterSpec): boolean =>
 /** What a serving member reports. Undefined if none answers. */
 export const clusterHasAuth = async (cluster: Cluster): Promise<boolean | undefined> => {
   const [member] = serving(await inspect(cluster))
-  return member && isAuthEnabled(member)
+  return member && isAuthEnabled(member).catch(ifUnread(undefined))
 }
-
-/** The warning for a member on which `isAuthEnabled` is undefined. */
-export const unknownAuth = async (member: Host): Promise<Problem> =>
-  warning('Cannot read whether authentication is on', {
-    kind: 'authentication-unknown',
-    output: lastLinesOf((await readAuthState(member)) ?? '', 1) || undefined,
-    next: ['fix any other finding, then run:', runbookCommand('status')],
-  })
 
 /** A warning unless authentication is on as the inventory asks. A restore or `etcdctl auth disable` switches it off. */
 export const missingAuth = async (cluster: Cluster): Promise<Problem | undefined> => {
   const [member] = cluster.authentication ? serving(await inspect(cluster)) : []
   if (!member) return
-  const isEnabled = await isAuthEnabled(member)
-  if (isEnabled) return
+  const isEnabled = await isAuthEnabled(member).catch(asValue)
+  if (isEnabled === true) return
   const kind = 'authentication-off'
   if (wantsAuth(cluster))
-    return isEnabled === undefined
-      ? unknownAuth(member)
+    return isEnabled !== false
+      ? warning('Cannot read whether authentication is on', {
+          kind: 'authentication-unknown',
+          output: isEnabled.details.output ?? isEnabled.details.because,
+          next: ['fix any other finding, then run:', runbookCommand('status')],
+        })
       : warning(
           'Authentication is off, although the inventory lists clients. Every certificate has full access',
           { kind, next: ['switch it on:', runbookCommand('13-client-access')] },
         )
   // Plain http and a state that cannot be read have their own findings.
-  if (isEnabled === undefined || member.tlsPhase !== 'tls') return
+  if (isEnabled !== false || member.tlsPhase !== 'tls') return
   return warning('Authentication is off, so every certificate can read and delete all keys', {
     kind,
     next: [

@@ -9,10 +9,10 @@ import { UNIT } from '../inventory/paths.ts'
 import type { Member } from './state.ts'
 
 /** Prints the variables that systemd passes to every service, and the drop-ins of etcd.service. */
-const OVERRIDES = `systemctl show -p Environment || [ ! -d /run/systemd/system ] || read_failed systemctl
+const OVERRIDES = `systemctl show -p Environment || [ ! -d /run/systemd/system ] || exit
 for top in /etc/systemd/system /run/systemd/system /usr/local/lib/systemd/system /usr/lib/systemd/system; do
   for file in "$top/${UNIT}.d"/*.conf "$top/service.d"/*.conf; do
-    [ ! -f "$file" ] || { printf '\\n== %s\\n' "$file"; cat "$file"; } || read_failed cat
+    [ ! -f "$file" ] || { printf '\\n== %s\\n' "$file"; cat "$file"; } || exit
   done
 done`
 

@@ -63,7 +63,7 @@ export const readMounts = async (host: Host, path: '/proc/mounts' | '/etc/fstab'
 export const volumesOf = async (host: Host, chosen?: Directory[]): Promise<Volume[]> => {
   const directories = chosen ?? (await readableDirectories(host))
   const [df, mounts] = await Promise.all([
-    host.output(sh`free_space ${directories.map(({ path }) => path)} || read_failed df`),
+    host.output(sh`free_space ${directories.map(({ path }) => path)}`),
     readMounts(host, '/proc/mounts'),
   ])
   const [, ...lines] = linesOf(df)
@@ -114,11 +114,13 @@ export const tooLittleSpace = async (
   return (data && refuse(data, size + log)) ?? (wal && refuse(wal, log))
 }
 
+/** It follows links. mountpoint(1) exits with 32 for another directory, and with 1 for a missing one. */
+export const isMountPoint = (host: Host, path: string): Promise<boolean> =>
+  host.test(sh`mountpoint -q ${path} || exit $(($? == 32 ? 1 : $?))`)
+
 /** The data directory cannot be renamed. */
 export const dataIsMountPoint = async (host: Host) =>
-  (await host.output(
-    sh`mountpoint -q ${dataDirectory(host.cluster, host)} || read_failed mountpoint 1 32 127`,
-  )) !== undefined &&
+  (await isMountPoint(host, dataDirectory(host.cluster, host))) &&
   refused(`The data directory of ${host.name} is a mount point, so it cannot be renamed`, {
     next: ['mount the disk one directory higher, at etcd.dataBase of the inventory.', MOVE_DATA],
   })

@@ -84,7 +84,7 @@ export const hasStaleUnit = async (member: Member): Promise<boolean> => {
   const { service, settingsTexts, style, hasManagedUnit, hasUnverifiedChange } = member
   if (service.NeedDaemonReload !== 'yes' || !hasManagedUnit || hasUnverifiedChange) return false
   const properties = 'ExecStart,Environment,EnvironmentFiles'
-  const loaded = await member.output(sh`systemctl show -p ${properties} ${UNIT} || read_failed systemctl`)
+  const loaded = await member.output(sh`systemctl show -p ${properties} ${UNIT}`)
   return linesOf(loaded).some(line =>
     line.startsWith('ExecStart=')
       ? !line.includes(` argv[]=${commandOf(settingsTexts[unitFile] ?? '').join(' ')} ; `)

@@ -14,6 +14,6 @@ newest_lines_since_start() { # UNIT
 
 # Since 3.5.5, etcd hashes all keys while it compacts, and logs the result. An earlier process may have had other data.
 # `endpoint hashkv` has this hash too, but after a restart it reads the whole database instead.
-last_compaction_hash() { # UNIT: prints the log line
-  newest_lines_since_start "$1" | grep -m 1 -F '"msg":"storing new hash"'
+last_compaction_hash() { # UNIT: prints the log line, if any
+  newest_lines_since_start "$1" | sed -n '/"msg":"storing new hash"/ { p; q; }'
 }

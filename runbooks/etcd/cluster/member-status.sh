@@ -19,8 +19,9 @@ STATUS='
   s/^etcd_network_active_peers{.*Remote="\([^"]*\)"} [1-9][0-9]*$/link \1/p'
 
 # While etcd is stopped, any local user can listen on its ports. ss prints no user for a socket of root.
-etcd_listens() { # PORT: like listening, for root, the etcd user, and the user of an unmanaged etcd.service
-  for listener in $(ss -Hltne "sport = :$1" | sed 's/.* uid:\([0-9]*\).*/\1/; t; s/.*/0/'); do
+etcd_listens() { # PORT: like listening, for root, the etcd user, and the user of an unmanaged etcd.service. Returns 2 if ss fails
+  listeners=$(ss -Hltne "sport = :$1") || return 2
+  for listener in $(printf %s "$listeners" | sed 's/.* uid:\([0-9]*\).*/\1/; t; s/.*/0/'); do
     case $listener in 0 | "$(id -u etcd 2>/dev/null)") return 0 ;; esac
     ! grep -qs "^Uid:.$listener\b" "/proc/$(systemctl show -p MainPID --value etcd.service)/status" || return 0
   done
@@ -43,10 +44,14 @@ deleted_database() { # PID: prints the path of the open file, if the process has
 }
 
 # If the inventory has a new metrics port, etcd still listens on the port in its settings.
-member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader. Prints `timeout` if the metrics take too long
+member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader. Prints `timeout` for slow metrics, and nothing for a closed port
   page=$(metrics "$1" "$STATUS") || case $? in
+    2) return 2 ;;
     124) page=timeout ;;
-    *) page=$(metrics "$(loaded_settings | sed -nE 's/.*listen[-_]metrics[-_]urls[=: "]+[^ ]*:([0-9]+).*/\1/Ip' | tail -n 1)" "$STATUS") || return ;;
+    *)
+      port=$(loaded_settings | sed -nE 's/.*listen[-_]metrics[-_]urls[=: "]+[^ ]*:([0-9]+).*/\1/Ip' | tail -n 1)
+      [ "$port" ] && page=$(metrics "$port" "$STATUS") || return 0
+      ;;
   esac
   printf '%s\n' "$page"
   [ "$page" = timeout ] || ! deleted_database "$(systemctl show -p MainPID --value etcd.service)" >/dev/null || echo 'databaseDeleted 1'
@@ -56,7 +61,7 @@ member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader. Pr
 
 log_header() { # WAL_DIRECTORY: prints the first bytes of the write-ahead log, in hex
   set -- "$1"/*.wal
-  [ -f "$1" ] && timeout 2 od -An -v -tx1 -w80 -N80 "$1"
+  [ ! -f "$1" ] || timeout 2 od -An -v -tx1 -w80 -N80 "$1"
 }
 
 stored_peer_url() { # DATABASE DECIMAL_ID: etcd stores each entry of the member list as JSON

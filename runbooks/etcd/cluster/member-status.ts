@@ -48,8 +48,10 @@ const checked = (status: MemberStatus): StatusReading => {
 const readMetrics = (host: Host) =>
   host.output(sh`member_status ${host.cluster.etcd.metricsPort} etcdctl member list -w json`)
 
-const askStatus = (host: Host, etcdctl: string[]) =>
-  host.output(sh`${etcdctl} endpoint status -w json && { ${etcdctl} member list -w json || :; }`)
+/** Undefined if etcdctl gets no answer. The member then has no status, so no step relies on it. */
+const askStatus = async (host: Host, etcdctl: string[]) =>
+  (await host.tryOutput(sh`${etcdctl} endpoint status -w json && { ${etcdctl} member list -w json || :; }`))
+    .text
 
 /** False if the metrics cannot be read. A missing status alone does not prove that the member has no leader. */
 export const reportsNoLeader = async (host: Host): Promise<boolean> =>
@@ -132,9 +134,9 @@ const varintToHex = (bytes: string): string =>
     .reduceRight((id, byte) => (id << 7n) | (BigInt(`0x${byte}`) & 0x7fn), 0n)
     .toString(16)
 
-/** The IDs in the write-ahead log, in hex. It needs no running etcd. Empty if the log is missing or damaged. */
+/** The IDs in the write-ahead log, in hex. It needs no running etcd. Empty if the log is missing, damaged or unreadable: the member may then have any ID. */
 export const idsInLog = async (host: Host): Promise<{ id?: string; clusterId?: string }> => {
-  const header = await host.output(sh`log_header ${walFilesDirectory(host.cluster, host)}`)
+  const { text: header } = await host.tryOutput(sh`log_header ${walFilesDirectory(host.cluster, host)}`)
   const [id, clusterId] =
     METADATA.exec(header ?? '')
       ?.slice(1)
@@ -145,6 +147,7 @@ export const idsInLog = async (host: Host): Promise<{ id?: string; clusterId?: s
 /** The entry for this ID in a member's database, without its name. It needs no running etcd, but can read the whole file. */
 export const storedEntry = async (host: Host, id: string): Promise<ListedMember> => {
   const database = `${dataDirectory(host.cluster, host)}/member/snap/db`
-  const url = await host.output(sh`stored_peer_url ${database} ${BigInt(`0x${id}`).toString()}`)
+  // Without the URL, no host counts as the original.
+  const { text: url } = await host.tryOutput(sh`stored_peer_url ${database} ${BigInt(`0x${id}`).toString()}`)
   return { id, name: '', peerUrls: validUrls(url), clientUrls: [], isLearner: false }
 }

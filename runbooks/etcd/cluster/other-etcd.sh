@@ -11,7 +11,6 @@ setting_in() { # NAME FILE...: its values as a flag, a variable or a YAML key; p
 # shellcheck disable=SC2013,SC2154 # paths in units have no spaces; find_etcdctl sets $etcdctl
 find_etcd_data() ( # DATA_BASE: prints the directories, their members and version, and how etcdctl can connect
   set +e
-  exec 2>/dev/null
   base=$1 units=/etc/systemd/system
   set -- "$units"/*etcd*.service "$units"/*etcd*.service.before* "$units"/*etcd*.service.d/*.conf /lib/systemd/system/*etcd*.service
   for file in $(sed -nE 's/^EnvironmentFile=-?//p' "$@") $(setting_in config-file "$@"); do
@@ -34,13 +33,14 @@ find_etcd_data() ( # DATA_BASE: prints the directories, their members and versio
   ! find_etcdctl || printf '%s\n' "etcdctl $etcdctl"
 )
 
-describe_process() { # UNIT: fails unless the unit's main process is etcd
-  describe_pid "$(systemctl show -p MainPID --value "$1")"
+describe_process() { # UNIT: prints nothing unless the unit's main process is etcd
+  [ -d /run/systemd/system ] || return 0
+  pid=$(systemctl show -p MainPID --value "$1") && describe_pid "$pid"
 }
 
-describe_pid() { # PID: fails unless the process is etcd
+describe_pid() { # PID: prints nothing unless the process is etcd
   proc=/proc/$1
-  grep -qx etcd "$proc/comm" || return
+  grep -qsx etcd "$proc/comm" || return 0
   printf 'user %s\nbinary %s\ncwd %s\n' "$(stat -c %U "$proc")" "$(readlink "$proc/exe")" "$(readlink "$proc/cwd")"
   tr '\0' '\n' <"$proc/cmdline" | sed 's/^/argument /'
   tr '\0' '\n' <"$proc/environ" | sed -n 's/^ETCD_/variable &/p'

@@ -3,12 +3,12 @@
 
 # Prints nothing if etcd does not run, or exits meanwhile.
 running_etcd() { # COPY: the copy of etcd.yaml that the unit makes at each start
-  pid=$(systemctl show -p MainPID --value etcd.service) || read_failed systemctl
+  pid=$(systemctl show -p MainPID --value etcd.service) || return
   [ "$pid" != 0 ] || return 0
   if start=$(start_of "/proc/$pid" "$1"); then
     printf '%s\n' "$start"
   else
-    ! grep -qsa . "/proc/$pid/cmdline" || read_failed running_etcd
+    ! grep -qsa . "/proc/$pid/cmdline"
   fi
 }
 
@@ -32,8 +32,8 @@ answer_to() { # ADDRESS PORT BYTES: sends these bytes, with the escapes of print
 
 # For each TCP port of etcd, prints `port ADDRESS:PORT` and the answers to a TLS handshake and to plain http.
 probe_etcd() { # CLIENT_HELLO METRICS_PORT
-  pid=$(systemctl show -p MainPID --value etcd.service) || read_failed systemctl
-  sockets=$(ss -Hltnp) || read_failed ss
+  pid=$(systemctl show -p MainPID --value etcd.service) || return
+  sockets=$(ss -Hltnp) || return
   for socket in $(printf '%s\n' "$sockets" | awk -v own="pid=$pid," 'index($0, own) { sub(/^\*/, "0.0.0.0", $4); print $4 }' | tr -d '[]'); do
     plain=$(answer_to "${socket%:*}" "${socket##*:}" 'GET /version HTTP/1.0\r\n\r\n' | cut -c1-24)
     printf 'port %s %s,%s\n' "$socket" "$plain" "$(answer_to "${socket%:*}" "${socket##*:}" "$1")"

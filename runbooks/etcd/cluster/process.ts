@@ -31,7 +31,7 @@ export type Process = {
 
 /** Undefined if etcd does not run. @throws Problem exit 1 if the process cannot be read */
 export const readProcess = async ({ output }: Host): Promise<Process | undefined> => {
-  const answer = await output(sh`running_etcd ${loadedConfigFile} || read_failed running_etcd`)
+  const answer = await output(sh`running_etcd ${loadedConfigFile}`)
   const command = linesAfter(answer, 'argument ')
   if (!command[0]) return
   const given = { ...variablesIn(linesAfter(answer, 'variable ')), ...readFlags(command) }

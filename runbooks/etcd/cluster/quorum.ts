@@ -35,9 +35,7 @@ export const peerTarget = (member: Member): string =>
 /** Opens new connections, because etcd's metrics still show a link long after it has started to drop packets. */
 const blockedPeers = async (member: Member, members: Member[]): Promise<Member[]> => {
   const peers = members.filter(peer => peer !== member)
-  const lines = linesOf(
-    await member.output(sh`probe_ports ${peers.map(peerTarget)} || read_failed probe_ports`),
-  )
+  const lines = linesOf(await member.output(sh`probe_ports ${peers.map(peerTarget)}`))
   const is = (peer: Member, result: string) => lines.includes(`${peerTarget(peer)} ${result}`)
   return peers.filter(peer => is(peer, 'filtered') || (peer.isActive && is(peer, 'refused')))
 }

@@ -94,7 +94,7 @@ export const unmanagedProcess = async (host: Host): Promise<UnmanagedProcess | u
   return {
     user: asName(values('user')[0]),
     binary: asWord(values('binary')[0]),
-    data: requirePath(host, (await host.output(sh`readlink -f ${data}`)) ?? data),
+    data: requirePath(host, (await host.output(sh`readlink -f ${data} || [ $? = 1 ]`)) || data),
     wal: settings['wal-dir'],
     settings,
     source: configFile ? absolute(configFile) : Object.keys(flags).length ? 'flags' : 'variables',

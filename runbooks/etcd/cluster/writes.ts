@@ -19,9 +19,11 @@ const STATUS = runbookCommand('status')
 /** Raft entries. etcd refuses requests at the same gap (`maxGapBetweenApplyAndCommitIndex`). */
 const MAX_LAG = 5000
 
-const probeCommit = async ({ cluster: { etcd }, etcdctl, output }: Member) => {
-  const reply = await output(sh`probe_commit ${etcd.clientPort} ${etcd.metricsPort} ${etcdctl}`)
-  const lines = linesOf(reply ?? 'unknown')
+const probeCommit = async ({ cluster: { etcd }, etcdctl, tryOutput }: Member) => {
+  const { text = 'unknown' } = await tryOutput(
+    sh`probe_commit ${etcd.clientPort} ${etcd.metricsPort} ${etcdctl}`,
+  )
+  const lines = linesOf(text)
   return {
     stalled: lines.includes('stalled'),
     unknown: lines.includes('unknown'),
@@ -64,9 +66,9 @@ export const notServing = async (member: Member): Promise<Problem | undefined> =
 /** Lines such as `memberID:1 alarm:NOSPACE`. Empty if no member serves. */
 export const raisedAlarms = async (state: ClusterState): Promise<string[]> => {
   const [member] = serving(state)
-  return linesOf(
-    await member?.output(sh`${member.etcdctl} alarm list || read_failed 'etcdctl alarm list'`),
-  ).filter(line => line.includes('alarm:'))
+  return linesOf(await member?.output(sh`${member.etcdctl} alarm list`)).filter(line =>
+    line.includes('alarm:'),
+  )
 }
 
 /** The cluster is over its space quota, and refuses writes. */

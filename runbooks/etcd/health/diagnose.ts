@@ -28,12 +28,12 @@ export type MemberDiagnosis = Diagnosis['members'][number]
 
 const readHealthPage = async ({ output, address, cluster: { etcd } }: Host): Promise<boolean | undefined> => {
   const pages = await output(sh`health_pages ${address} ${etcd.clientPort} ${etcd.metricsPort}`)
-  const [, health] = /"health": ?"?(true|false)/.exec(pages ?? '') ?? []
+  const [, health] = /"health": ?"?(true|false)/.exec(pages) ?? []
   return health ? health === 'true' : undefined
 }
 
 const readLastError = async (host: Host): Promise<string | undefined> =>
-  (await host.output(sh`last_etcd_errors ${paths.UNIT}`))?.split('\n').at(-1) || undefined
+  (await host.output(sh`last_etcd_errors ${paths.UNIT}`)).split('\n').at(-1) || undefined
 
 /** `unknown`: etcd runs, but etcdctl cannot query it. A health page or a TLS error proves that it runs. */
 const roleOf = (status?: EndpointStatus, healthy?: boolean, error = '') => {
@@ -95,8 +95,8 @@ const servesWithoutSsh = async (member: Member): Promise<boolean> => {
   const entry = listEntry(member)
   if (!member.unreachable || !entry || entry.isLearner) return false
   const peer = member.cluster.members.find(one => notDead([one]).includes(entry.id))
-  const request = sh`etcdctl_at ${clientUrl(member)} --command-timeout=$((2 * PROBE_TIMEOUT))s alarm list >/dev/null && echo serves`
-  return (await peer?.output(request)) === 'serves'
+  const request = sh`etcdctl_at ${clientUrl(member)} --command-timeout=$((2 * PROBE_TIMEOUT))s alarm list || exit 1`
+  return peer ? peer.test(request) : false
 }
 
 /** The one diagnosis for status, restarts, backups and restores. `members` has only the reachable members. */
@@ -114,8 +114,8 @@ export const diagnose = async (state: ClusterState) =>
     servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),
     unlistedVoters: unlistedVoters(state),
     /** The commands to run if lost disks have cost the cluster its quorum. */
-    recovery: (await isRestoring(state))
-      ? undefined
-      : nothingToJoin(state).then(problem => problem?.details.next),
-    ifBeyondRepair: !(await isRestoring(state)) && restoreAsLastResort(state),
+    recovery: isRestoring(state).then(async is =>
+      is ? undefined : (await nothingToJoin(state))?.details.next,
+    ),
+    ifBeyondRepair: isRestoring(state).then(is => !is && restoreAsLastResort(state)),
   })

@@ -9,7 +9,7 @@ health_pages() { # ADDRESS CLIENT_PORT METRICS_PORT: prints /health from the por
 open_files() { # UNIT: prints the number of open files of its main process, and their limit
   proc=/proc/$(systemctl show -p MainPID --value "$1")
   find "$proc/fd" -mindepth 1 | wc -l
-  awk '/^Max open files/ { print $4 }' "$proc/limits"
+  awk '/^Max open files/ { print $4 }' "$proc/limits" || [ ! -d "$proc" ]
 }
 
 busiest_client() { # PORT: prints the address with the most connections to this port

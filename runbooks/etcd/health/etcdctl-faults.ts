@@ -6,10 +6,11 @@ import {
   runbookCommand,
 } from '../../../lib/errors/problem.ts'
 import { showLog } from '../../../lib/ssh/arguments.ts'
+import { isFailedRead } from '../../../lib/ssh/read-error.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { adminUsers } from '../clients/users.ts'
+import { adminUsers, isAuthEnabled } from '../clients/users.ts'
 import { lostSettingsFile } from '../cluster/lost-settings.ts'
 import { copiedEntry } from '../cluster/member-list.ts'
 import { readProcess } from '../cluster/process.ts'
@@ -88,7 +89,7 @@ const wrongProcess = async (member: Member, error: string): Promise<string | und
 const restartWithFiles = async (member: Member): Promise<Advice> => {
   const affected = await hostsWhere(
     member.cluster.members,
-    async one => one === member || (one.isActive && wrongProcess(one, (await readError(one)) ?? '')),
+    async one => one === member || (one.isActive && wrongProcess(one, await readError(one))),
   )
   return [
     'restart it with the settings of the inventory:',
@@ -171,6 +172,13 @@ const readError = (host: Host) => host.output('etcdctl_error')
 
 /** A second request of etcdctl fails too, for example because etcd has not loaded a CA. The cure can need restarts. */
 export const rejectsEtcdctl = async (host: Host): Promise<boolean> => Boolean(await readError(host))
+
+/** Like `isAuthEnabled`, but undefined if the member rejects its etcdctl. New certificates may be the repair for that. */
+export const authUnlessRejected = (member: Host): Promise<boolean | undefined> =>
+  isAuthEnabled(member).catch(async error => {
+    if (!isFailedRead(error) || !(await rejectsEtcdctl(member))) throw error
+    return undefined
+  })
 
 /** The member serves, but the etcdctl of the runbooks cannot manage it. */
 export const etcdctlFault = async (member: Member): Promise<EtcdctlFault | undefined> => {

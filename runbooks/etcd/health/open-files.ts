@@ -16,11 +16,11 @@ export type FileShortage = { isAtLimit: boolean; why: string; next: Advice }
 /** etcd is near its limit of open files, usually because a client leaks connections. */
 export const fileShortage = async (member: Member): Promise<FileShortage | undefined> => {
   const { clientPort } = member.cluster.etcd
-  const [open, limit] = ((await member.output(sh`open_files ${UNIT}`)) ?? '').split(/\s+/).map(Number)
+  const [open, limit] = (await member.output(sh`open_files ${UNIT}`)).split(/\s+/).map(Number)
   if (!open || !limit) return
   const isAtLimit = open >= limit - RESERVED
   if (!isAtLimit && open <= limit * HIGH_SHARE) return
-  const [client] = validAddresses((await member.output(sh`busiest_client ${clientPort}`))?.split('\n'))
+  const [client] = validAddresses((await member.output(sh`busiest_client ${clientPort}`)).split('\n'))
   return {
     isAtLimit,
     why: `${isAtLimit ? 'accepts' : 'may soon accept'} no new clients: etcd has ${open} open files, and its limit is ${limit}`,

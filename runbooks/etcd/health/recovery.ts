@@ -1,5 +1,6 @@
 import { type Advice, listOption, type RunbookCommand, runbookCommand } from '../../../lib/errors/advice.ts'
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { ifUnread } from '../../../lib/ssh/read-error.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -23,13 +24,14 @@ import { refusesLogin } from './finding.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
 
-/** `uncheckedBackups` refuses a bootstrap while a backup directory hangs. */
+/** `uncheckedBackups` refuses a bootstrap while a backup directory hangs. A directory with an error may have backups. */
 const hasBackups = async (host: Host) =>
-  !(await backupsHang(host)) && host.output(sh`ls -d ${backupDirectory(host.cluster)}/*.db 2>/dev/null`)
+  !(await backupsHang(host)) &&
+  host.output(sh`ignore_missing ls -d ${backupDirectory(host.cluster)}/*.db`).catch(ifUnread(true))
 const hasRenamedData = (host: Host) =>
-  host.output(sh`ls -d ${dataDirectory(host.cluster, host)}.before-*/member 2>/dev/null`)
+  host.output(sh`ignore_missing ls -d ${dataDirectory(host.cluster, host)}.before-*/member`)
 const hasRemovedData = (host: Host) =>
-  host.output(sh`ls -d ${dataDirectory(host.cluster, host)}.removed-*/member 2>/dev/null`)
+  host.output(sh`ignore_missing ls -d ${dataDirectory(host.cluster, host)}.removed-*/member`)
 
 /** Evidence that the cluster has existed. Certificates prove nothing: 05-pki installs them before the first start. */
 const tracesOf = async (state: ClusterState): Promise<string[]> => {

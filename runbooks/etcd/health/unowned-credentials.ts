@@ -1,13 +1,6 @@
 import { EXIT } from '../../../lib/errors/exit-codes.ts'
-import {
-  type Advice,
-  failed,
-  Problem,
-  paste,
-  refused,
-  runbookCommand,
-  warning,
-} from '../../../lib/errors/problem.ts'
+import { type Advice, Problem, paste, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import { asValue } from '../../../lib/ssh/read-error.ts'
 import { type Cluster, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { listedFew, names } from '../../../lib/util/text.ts'
 import { clientNames, secondUser } from '../clients/access.ts'
@@ -17,11 +10,11 @@ import { restoredAccess } from '../clients/restored.ts'
 import { excessRights } from '../clients/rights.ts'
 import {
   adminUsers,
+  clusterHasAuth,
   describeUsers,
   fitsCommandLine,
   isAuthEnabled,
   readUsersAndRoles,
-  unknownAuth,
   unlistedUsers,
   wantsAuth,
 } from '../clients/users.ts'
@@ -178,14 +171,10 @@ const memberWithAuth = async (state: ClusterState) => {
   if (!member || member.tlsPhase === 'plain') return
   // Authentication is usually on, so the users share this round trip. `readUsers` reports an error.
   const [isEnabled] = await Promise.all([
-    isAuthEnabled(member),
-    state.authentication && readUsersAndRoles(member).catch(() => {}),
+    // For an inventory with clients, `missingAuth` reports a failed read.
+    wantsAuth(state) ? clusterHasAuth(state) : isAuthEnabled(member),
+    state.authentication && readUsersAndRoles(member).catch(asValue),
   ])
-  // For an inventory with clients, `missingAuth` reports this.
-  if (isEnabled === undefined && !wantsAuth(state)) {
-    const { message, details } = await unknownAuth(member)
-    throw failed(message, details)
-  }
   return isEnabled ? member : undefined
 }
 

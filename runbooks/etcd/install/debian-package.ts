@@ -23,8 +23,10 @@ export const purgeKeepsData: Resource = async host => {
 
 /** dpkg prints the selection (h: hold), then the state (n: none, c: removed). */
 const held: Resource = async host => {
-  const state = await host.output(`dpkg-query -W -f '\${db:Status-Abbrev}' etcd-server`)
-  if (!/^[^h][^nc]/.test(state ?? '')) return
+  const state = await host.output(
+    `! command -v dpkg-query >/dev/null || dpkg-query -W -f '\${db:Status-Abbrev}' etcd-server || [ $? = 1 ]`,
+  )
+  if (!/^[^h][^nc]/.test(state)) return
   const script = sh`retry_if_locked apt-mark hold -qq etcd-server`
   return { resource: 'package etcd-server', how: 'hold', script, timeout: PACKAGE_TIMEOUT }
 }

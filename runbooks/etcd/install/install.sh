@@ -76,14 +76,15 @@ installed_packages() { # DEB_NAMES RPM_NAMES
   [ -z "$(find /run/etcd-runbooks/packages-refreshed -mmin -10)" ] || echo refreshed
   if command -v apt-get >/dev/null; then
     echo manager apt
-    dpkg-query -W -f 'installed ${Package} ${Version} ${db:Status-Abbrev}\n' -- $1 | sed -n '/ .i *$/p'
-  else
-    ! command -v dnf >/dev/null || echo manager dnf
+    packages=$(dpkg-query -W -f 'installed ${Package} ${Version} ${db:Status-Abbrev}\n' -- $1) || [ $? = 1 ] || return
+    printf '%s\n' "$packages" | sed -n '/ .i *$/p'
+  elif command -v dnf >/dev/null; then
+    echo manager dnf
     rpm -q --qf 'installed %{NAME} %{VERSION}-%{RELEASE}\n' $2 | sed -n '/^installed/p'
     cat /etc/dnf/versionlock.toml /etc/dnf/plugins/versionlock.list |
       sed -nE 's/^(.+)-[^-]+-[^-]+$/locked \1/p; s/^name = "(.*)"$/locked \1/p'
   fi
-} 2>/dev/null
+}
 
 available_versions() { # MANAGER NAME: prints `available NAME VERSION` from the cached package lists, newest first
   if [ "$1" = apt ]; then
@@ -92,4 +93,4 @@ available_versions() { # MANAGER NAME: prints `available NAME VERSION` from the 
     dnf -C -q list --showduplicates "$2" |
       sed -n 's/^\([^ ]*\)\.[a-z0-9_]* *\([0-9][^ ]*\) .*/available \1 \2/p' | sort -u -t ' ' -k 3Vr
   fi
-} 2>/dev/null
+}

@@ -39,7 +39,7 @@ export const notReleasedFor = (machine: string, where = '') =>
 
 /** @throws Problem exit 5 if etcd has no archive for the host */
 export const architectureOf = async (host: Host): Promise<Architecture> => {
-  const machine = (await host.output('uname -m || read_failed uname')) ?? 'x86_64'
+  const machine = await host.output('uname -m')
   const architecture = ARCHITECTURES.get(machine)
   if (!architecture) throw notReleasedFor(machine, `, which ${host.name} has`)
   return architecture
@@ -107,7 +107,7 @@ export const installedEtcd = async (host: Host) => {
   const inPath = /\/(\d+\.\d+\.\d+)\/etcd$/.exec(path)?.[1]
   const found = inPath
     ? inUnit && inPath
-    : /^etcd Version: (\S+)/m.exec((await host.output(sh`${path} --version`)) ?? '')?.[1]
+    : /^etcd Version: (\S+)/m.exec(await host.output(sh`${path} --version 2>/dev/null || :`))?.[1]
   const isAssumed = !hasForm(found, VERSION)
   const version = isAssumed ? cluster.etcd.version : found!
   return { path, version, isAssumed, etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }

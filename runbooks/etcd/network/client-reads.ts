@@ -12,7 +12,7 @@ import { configuredVirtualIp, holdsVirtualIp } from './virtual-ip.ts'
 /** For each URL, the error of a linearizable read from this member. Undefined if the read worked. */
 export const readErrors = async (member: Host, urls: string[]): Promise<(string | undefined)[]> => {
   const output = await member.output(sh`read_through ${urls}`)
-  const errors = urls.map(url => (output === undefined ? 'it did not run' : linesAfter(output, `${url} `)[0]))
+  const errors = urls.map(url => linesAfter(output, `${url} `)[0])
   return errors.map(error => (error?.endsWith('deadline exceeded') ? 'timed out' : error?.slice(0, 300)))
 }
 

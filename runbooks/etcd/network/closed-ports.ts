@@ -37,7 +37,7 @@ export const closedPorts = async (from: Host, hosts: Host[]): Promise<ClosedPort
   const others = hosts.filter(({ machine }) => machine !== from.machine)
   if (!others.length) return []
   const targets = others.flatMap(socketsOf).map(socket => socket.join('/'))
-  const answers = linesOf(await from.output(sh`probe_ports ${targets} || read_failed probe_ports`))
+  const answers = linesOf(await from.output(sh`probe_ports ${targets}`))
   const found = await onAll(others, async to => {
     const ports: number[] = []
     for (const [address, port] of socketsOf(to)) {
@@ -63,7 +63,7 @@ const howToOpen = async (host: Host, ports: number[]): Promise<Advice> => {
         runbookCommand('00-preflight'),
       ]
   }
-  if (host.unreachable || !(await host.output('firewall-cmd --state')))
+  if (host.unreachable || !(await host.test('command -v firewall-cmd && firewall-cmd --state || exit 1')))
     return [
       `check the route. Then allow the members${host.role === 'member' ? '' : ' and all clients'} in these rules, and in the firewalls of your network:`,
       onHost(host, 'nft list ruleset'),

@@ -16,14 +16,14 @@ type Named = { name: string }
 
 /** `states` is empty for an unmanaged HAProxy. A drain needs a client for HAProxy's socket. */
 export const readDrains = async (host: Host) => {
-  const { isManaged, isActive, client, states } = await gather({
+  const { isManaged, isActive, canDrain, states } = await gather({
     isManaged: hasHaproxy(host),
     isActive: runsHaproxy(host),
-    client: host.output('socket_client'),
+    canDrain: host.test('has_socket_client'),
     states: backends(host),
   })
   return {
-    canDrain: Boolean(client),
+    canDrain,
     isUnread: isManaged && isActive && !states.size,
     states: isManaged ? states : new Map<string, string>(),
   }

@@ -26,11 +26,12 @@ down_but_listening() { # NAME/ADDRESS...: uses $states and $client_port
 }
 
 haproxy_statistics() { # STATS_PORT SOCKET: prints CSV; uses the socket if the port is 0, or not applied yet
-  { [ "$1" != 0 ] && http_get 5 127.0.0.1 "$1" '/;csv' cat | grep '^etcd,'; } || haproxy_command "$2" 'show stat'
+  { [ "$1" != 0 ] && http_get 5 127.0.0.1 "$1" '/;csv' cat | grep '^etcd,'; } ||
+    { has_socket_client >/dev/null && haproxy_command "$2" 'show stat'; }
 }
 
-socket_client() { # fails if haproxy_command cannot work. RHEL's curl-minimal has no gopher
-  command -v socat || curl --version | grep -ow gopher
+has_socket_client() { # whether haproxy_command can work. RHEL's curl-minimal has no gopher
+  command -v socat || { command -v curl && curl --version | grep -ow gopher; } || return 1
 }
 
 haproxy_command() { # SOCKET COMMAND

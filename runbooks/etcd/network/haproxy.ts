@@ -61,9 +61,7 @@ export const backends = async (host: Host, awaited = host.cluster.members): Prom
   const lines = await host.output(
     sh`haproxy_backends ${haproxy.statsPort} ${haproxySocket} ${etcd.clientPort} ${servers}`,
   )
-  return new Map(
-    [...(lines ?? '').matchAll(/^(\S+) (\w+)/gm)].map(([, name = '', state = '']) => [name, state]),
-  )
+  return new Map([...lines.matchAll(/^(\S+) (\w+)/gm)].map(([, name = '', state = '']) => [name, state]))
 }
 
 /** A started HAProxy keeps crashing, or has no majority of the members up. A minority that is down is a warning. */

@@ -81,7 +81,7 @@ export const virtualIpInUse = async (host: Host, virtualIp: string): Promise<Pro
   // Connecting fills the neighbor cache. After a timeout, a stale entry may belong to a former owner of the address.
   const neighbor = await host.output(`timeout 1 bash -c ': </dev/tcp/${virtualIp}/${haproxy.port}'
 case $? in 124) state=REACHABLE ;; *) state= ;; esac
-ip -o neigh show to ${virtualIp} | grep "$state" | grep -o 'lladdr [^ ]*'`)
+ip -o neigh show to ${virtualIp} | grep "$state" | grep -o 'lladdr [^ ]*' || [ $? = 1 ]`)
   if (!neighbor) return
   return refused(`${virtualIp} already belongs to another machine`, {
     host: `${host.name} (${host.address})`,
@@ -100,7 +100,7 @@ export const formerPeer = async (host: Host): Promise<Problem | undefined> => {
     peer => !current.some(one => one.address === peer),
   )
   const targets = former.map(peer => `${peer}/${haproxy.port}`)
-  if (!targets.length || !/ open$/m.test((await host.output(sh`probe_ports ${targets}`)) ?? '')) return
+  if (!targets.length || !/ open$/m.test(await host.output(sh`probe_ports ${targets}`))) return
   return warning('A former load balancer still runs, and may also take the virtual IP', {
     next: [
       'after this run, log in as root to the machine that you removed from the inventory, and run:',

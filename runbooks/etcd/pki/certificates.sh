@@ -107,7 +107,8 @@ close_connections() { # MARKER PORT: tries twice, then writes `restart` to the m
   printf '%s\n' "$result" >"$1"
 }
 
-start_time() { # UNIT: prints when its process started, in seconds since 1970. The kernel follows each step of the clock
+start_time() { # UNIT: prints when its process started, if any, in seconds since 1970. The kernel follows each step of the clock
+  pid=$(systemctl show -p MainPID --value "$1") || return
   awk -v ticks="$(getconf CLK_TCK)" '$1 == "btime" { boot = $2 } FNR < NR { printf "%.0f\n", boot + $22 / ticks }' \
-    /proc/stat "/proc/$(systemctl show -p MainPID --value "$1")/stat"
+    /proc/stat "/proc/$pid/stat" || [ ! -d "/proc/$pid" ]
 }

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { unifiedDiff } from '../../../lib/output/diff.ts'
 import { file } from '../../../lib/resources/files.ts'
+import { ifUnread } from '../../../lib/ssh/read-error.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
@@ -38,7 +39,14 @@ export const revokedButInUse = async (host: Host): Promise<Problem | undefined> 
   })
 }
 
-const crlAsBase64 = (host: Host) => host.output(sh`base64 -w 0 ${revokedFile}`)
+/** Undefined if the member has no CRL. */
+const crlAsBase64 = async (host: Host) => {
+  const { found, base64 } = await gather({
+    found: host.file(revokedFile),
+    base64: host.output(sh`ignore_missing base64 -w 0 ${revokedFile}`),
+  })
+  return base64 || (found && '')
+}
 
 const decoded = memoize(base64 => attempt((): readonly string[] => decodeCrl(Buffer.from(base64, 'base64'))))
 
@@ -52,9 +60,11 @@ const readCrl = async (host: Host) => {
 export const hasDamagedCrl = async (host: Host): Promise<boolean> =>
   (await crlAsBase64(host)) !== undefined && !(await readCrl(host))
 
-/** The serial numbers in each CRL that can be read. */
+/** The serial numbers in each CRL that can be read. A failed read stops only the update of that member's own CRL. */
 export const readCrls = async ({ members }: Pick<Cluster, 'members'>) =>
-  (await onAll(reachable(members), readCrl)).filter(crl => crl !== undefined)
+  (await onAll(reachable(members), host => readCrl(host).catch(ifUnread(undefined)))).filter(
+    crl => crl !== undefined,
+  )
 
 /** Serial numbers that any reachable member refuses. */
 export const revokedOnAnyMember = async (cluster: Cluster): Promise<string[]> =>
@@ -96,7 +106,6 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
     hasDamagedCrl(host),
     revokedOnMembers(cluster),
     readCrls(cluster),
-    host.file(revokedFile), // for the comparison below, in the same round trip
   ])
   const found = Buffer.from(base64, 'base64')
   const [own, local, onAnyMember] = [serialsIn(found), revokedLocally(cluster), new Set(crls.flat())]

@@ -50,9 +50,9 @@ const serialsOnDisk = async (host: Host): Promise<string[]> => {
   if (host.unreachable) return []
   const { current, previous } = await gather({
     current: installedCertificates(host),
-    previous: host.output(`cat ${dirname(certificateRecordOn(host))}/.*-*/tls.crt`),
+    previous: host.output(`ignore_missing cat ${dirname(certificateRecordOn(host))}/.*-*/tls.crt`),
   })
-  return [...Object.values(current), ...splitPem(previous ?? '').slice(0, MAX_PREVIOUS)]
+  return [...Object.values(current), ...splitPem(previous).slice(0, MAX_PREVIOUS)]
     .flatMap(pem => inspectCertificate(pem ?? '') ?? [])
     .flatMap(({ isCa, serial }) => (!isCa && /^([\dA-F]{2}){1,32}$/.test(serial) ? serial : []))
 }

@@ -142,7 +142,7 @@ export const noSystemTrust: Resource = host => trustStoreWith(host, [])
 
 const trustStoreWith = async (host: Host, wanted: string[]): ReturnType<Resource> => {
   const name = `etcd-runbooks-${host.cluster.name}`
-  const output = (await host.output(sh`read_trust_store ${name}`)) ?? ''
+  const output = await host.output(sh`read_trust_store ${name}`)
   const found = splitPem(output)
   if (String(found) === String(wanted) && !/^unfinished$/m.test(output)) return
   if (/^none$/m.test(output))

@@ -117,7 +117,7 @@ async function blockedPorts(host: Host, onlyWithLoadBalancer = false) {
 }
 
 async function cannotConnect(from: Host, to: Host, { purpose, address, port }: OpenPort) {
-  if ((await from.output(`timeout 5 bash -c ': </dev/tcp/${address}/${port}'`)) !== undefined) return
+  if (await from.test(`timeout 5 bash -c ': </dev/tcp/${address}/${port}' || exit 1`)) return
   return failed(`${from.name} cannot connect to ${to.name} for ${purpose} (${address} port ${port})`, {
     output: `${from.name} may use a source address that is not in the inventory`,
   })

@@ -128,7 +128,7 @@ export type ScratchEtcd = Awaited<ReturnType<typeof startScratchEtcd>>
 
 /** The number of keys that the scratch etcd had at its first start. @throws Problem exit 1 if it does not serve */
 export const countKeys = async ({ host, directory }: ScratchEtcd): Promise<number> =>
-  Number(await host.output(sh`count_scratch_keys ${directory} || read_failed 'etcdctl get'`))
+  Number(await host.output(sh`count_scratch_keys ${directory}`))
 
 const cleanUp = (host: Host) => host.change(dataTimeout(host.cluster))`systemctl stop etcd-scratch-cleanup`
 

@@ -113,7 +113,7 @@ export const unusableCertificate = (host: Host, now = new Date()): Promise<Probl
 
 /** One of these files exists, but the user etcd cannot read it. */
 export const unreadableFile = async (host: Host, paths: string[]): Promise<Problem | undefined> => {
-  const answer = await host.output(sh`unreadable_by_etcd ${paths} || read_failed setpriv`)
+  const answer = await host.output(sh`unreadable_by_etcd ${paths}`)
   const path = paths.find(path => path === answer)
   if (!path) return
   return refused(`the user etcd cannot read ${path}`, {

@@ -32,7 +32,7 @@ export async function removalOfOldLinks(host: Host): Promise<Resource[]> {
   const old = profile?.includes(MANAGED) && /PATH=\$PATH:(\/[\w./-]+);/.exec(profile)?.[1]
   if (!isPath(old) || old === cluster.install.bin) return []
   // Two paths can name one directory, such as /bin and /usr/bin.
-  if (await host.output(sh`[ ${old} -ef ${cluster.install.bin} ] && echo same`)) return []
+  if (await host.test(sh`[ ${old} -ef ${cluster.install.bin} ]`)) return []
   const wrapper = await host.text(`${old}/etcdctls`)
   return [
     ...(wrapper?.includes(MANAGED) ? [file(wrapperFile(cluster), wrapper, { mode: '0755' })] : []),

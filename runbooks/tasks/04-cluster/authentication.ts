@@ -77,7 +77,7 @@ export async function switchAuthenticationOn(run: BootstrapRun) {
 }
 
 export const hasConnections = async ({ cluster, output }: Host): Promise<boolean> =>
-  Boolean(await output(sh`client_sockets ${cluster.etcd.clientPort} || read_failed ss`))
+  Boolean(await output(sh`client_sockets ${cluster.etcd.clientPort}`))
 
 /** etcd checks the right to a watch only at its start. */
 async function endEarlierWatches(run: Run, member: Host) {

@@ -14,8 +14,9 @@ import { sourceAddresses } from '../../etcd/clients/nodes/ready.ts'
 import { withRejectedPassword } from '../../etcd/clients/passwords.ts'
 import { howToRestart } from '../../etcd/clients/programs/index.ts'
 import { updateFolders } from '../../etcd/clients/update-folders.ts'
-import { isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
+import { readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
+import { authUnlessRejected } from '../../etcd/health/etcdctl-faults.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import { caPaths, loadCa } from '../../etcd/pki/ca.ts'
 import { confirmClients, waitsForClients } from '../../etcd/pki/ca-lifecycle.ts'
@@ -70,7 +71,7 @@ export async function clientsWithoutNodes(cluster: Cluster): Promise<string[]> {
 /** A folder would lock its client out. */
 async function loginsNotSet(cluster: Cluster): Promise<Problem | false> {
   const [member] = serving(await inspect(cluster))
-  if (!member || !(await isAuthEnabled(member))) return false
+  if (!member || !(await authUnlessRejected(member))) return false
   const [{ users }, rejected] = await Promise.all([readUsersAndRoles(member), withRejectedPassword(member)])
   const lockedOut = clientFolders(cluster).filter(({ user }) => !users.has(user) || rejected.has(user))
   return (

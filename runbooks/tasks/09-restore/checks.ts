@@ -135,8 +135,8 @@ const brokenProgram = async (member: Member) => {
   const { path, version } = await installedEtcd(member)
   // A shell runs an empty file without an error.
   const test = sh`${path} --version 2>&1 | head -n 3; ${path} --version 2>/dev/null | grep -q '^etcd Version' || echo broken`
-  const lines = (await member.output(test))?.split('\n')
-  if (!lines?.pop()?.endsWith('broken')) return
+  const lines = (await member.output(test)).split('\n')
+  if (!lines.pop()?.endsWith('broken')) return
   return refused(`${path} does not run`, {
     because: 'it prints no version',
     output: lines.join('\n') || undefined,

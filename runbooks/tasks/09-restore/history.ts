@@ -188,9 +188,7 @@ export const literalStart = (prefix: string): string =>
 
 /** The length of a list in the workspace, and its first lines. */
 export async function listKeys({ host, directory }: Workspace, list: string, limit = 10) {
-  const [total, ...keys] = linesOf(
-    await host.output(sh`list_keys ${directory}/${list} ${limit} || read_failed wc`),
-  )
+  const [total, ...keys] = linesOf(await host.output(sh`list_keys ${directory}/${list} ${limit}`))
   return { total: Number(total), keys }
 }
 

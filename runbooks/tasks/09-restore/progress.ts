@@ -65,7 +65,7 @@ const milestoneOf = async (host: Host, newCluster: NewCluster): Promise<Mileston
     last: lastRestore(host),
     prepared: preparedOn(host),
     stagedData: host.file(`${staging(host)}/data/member`),
-    copy: host.output(sh`ls ${snapshotCopy(host, newCluster)}`),
+    copy: host.test(sh`test -e ${snapshotCopy(host, newCluster)}`),
   })
   const marker = restoreMarkerOf(member)
   if (marker?.stage === 'exchanged') return member.status ? 'started' : 'exchanged'

@@ -22,7 +22,7 @@ pin_backup() { # FILE STAGING SHA256: a hard link keeps the backup when the time
 }
 
 chosen_backup() { # STAGING: the manifest that an interrupted run has chosen. The choice expires after an idle hour
-  [ "$(find "$1" -mmin -60)" ] && cat "$1/chosen"
+  [ -z "$(find "$1" -mmin -60)" ] || ignore_missing cat "$1/chosen"
 }
 
 # Shown as: remove the remains of an earlier try from $1
@@ -163,5 +163,5 @@ save_survivor() { # DATA STAGING ETCDUTL: a snapshot is the database file follow
 }
 
 saved_survivor() { # DATA STAGING: the record of save_survivor, unless the database is newer
-  [ "$(find "$2/survivor" -newer "$1/member/snap/db")" ] && cat "$2/survivor"
+  [ -z "$(find "$2/survivor" -newer "$1/member/snap/db")" ] || cat "$2/survivor"
 }

@@ -117,9 +117,7 @@ export const incompatibleSetting = async (member: Member): Promise<Problem | und
 export const v2Keys = async (member: Member): Promise<Problem | undefined> => {
   const { name, cluster, status, output } = member
   if (!status || !endsV2Api(status.version, cluster.etcd.version)) return
-  const key = await output(
-    sh`first_v2_key ${dataDirectory(cluster, member)} || read_failed 'the search for v2 keys'`,
-  )
+  const key = await output(sh`first_v2_key ${dataDirectory(cluster, member)}`)
   if (key)
     return refused(`${name} has keys in its v2 store, such as ${key}`, {
       because: 'etcd 3.6 does not start with v2 keys',
@@ -141,8 +139,9 @@ export const passwordsAtRisk = async (state: ClusterState): Promise<Problem | un
   if (!hashes.includes(true) || !hashes.includes(false)) return
   const authRevision = sh`metrics ${state.etcd.metricsPort} 's/^etcd_debugging_auth_revision //p'`
   const withUsers = await hostsWhere(serving(state), async member => {
-    const revision = await member.output(authRevision)
-    return revision === undefined || Number(revision) > 1
+    const { text, failure } = await member.tryOutput(authRevision)
+    // A member that does not answer may have users.
+    return failure || Number(text) > 1
   })
   if (withUsers.length)
     return warning('Do not set the password of an etcd user until all members run the same version', {

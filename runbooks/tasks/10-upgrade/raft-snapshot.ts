@@ -22,7 +22,9 @@ const needsSnapshot = async (member: Member): Promise<boolean> => {
     return false
 
   // The names start with the raft term and index.
-  const newest = linesOf(await member.output(hasRaftSnapshot(member)))
+  const newest = linesOf(
+    await member.output(sh`has_raft_snapshot ${dataDirectory(state, member)} ${startedLink} || [ $? = 1 ]`),
+  )
     .filter(isPath)
     .sort()
     .at(-1)

@@ -46,7 +46,7 @@ const missingLink = (member: Member, leader: Member, replaced: Host[]) => {
 /** Open connections survive a new firewall rule and an expired certificate. A new member needs new connections. */
 const refusesConnections = async (member: Member, leader: Member): Promise<Problem | undefined> => {
   const target = `${leader.peerAddress}/${leader.cluster.etcd.peerPort}`
-  const [answer] = linesOf(await member.output(sh`probe_ports ${target} || read_failed probe_ports`))
+  const [answer] = linesOf(await member.output(sh`probe_ports ${target}`))
   if (answer === `${target} filtered` || answer === `${target} refused`)
     return refused(`it cannot connect to the peer port of ${leader.name}`, { next: STATUS })
   if (tlsPhaseFor(leader) === 'plain') return

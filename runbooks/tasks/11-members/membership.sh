@@ -32,8 +32,9 @@ untruncated_log_size() { # DATA WAL: prints the bytes of a log that still starts
 }
 
 # Other runs compare only the sizes and times in the manifest.
-damaged_binaries() { # DIRECTORY: prints their names
+damaged_binaries() { # DIRECTORY: prints their names. A binary that cannot be read is damaged too
+  [ -f "$1/.manifest" ] || return 0
   while read -r program _ _ sum; do
-    { [ -x "$1/$program" ] && [ "$(sha256sum <"$1/$program")" = "$sum  -" ]; } || printf '%s\n' "$program"
+    { [ -x "$1/$program" ] && [ "$(sha256sum <"$1/$program" 2>/dev/null)" = "$sum  -" ]; } || printf '%s\n' "$program"
   done <"$1/.manifest"
 }

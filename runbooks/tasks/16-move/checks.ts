@@ -3,6 +3,7 @@ import { validUrls } from '../../../lib/steps/answers.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { bytes, linesOf, names } from '../../../lib/util/text.ts'
+import { unknownAuth } from '../../etcd/clients/users.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { type ListedMember, readEndpointStatus } from '../../etcd/cluster/etcdctl-json.ts'
 import {
@@ -51,7 +52,7 @@ const isLocal = (url: string) => /^(localhost$|127\.|0\.0\.0\.0$|::1?$)/.test(ho
 /** This check needs no etcdctl, so it works before the new machines are prepared. */
 export const closedClientPort = async ({ name, cluster, output }: Host): Promise<Problem | undefined> => {
   const url = cluster.runState.oldClusterUrl!
-  const answer = (await output(sh`probe_ports ${probeTarget(url)}`)) ?? ''
+  const answer = await output(sh`probe_ports ${probeTarget(url)}`)
   if (!isLocal(url) && !/ (refused|filtered)$/.test(answer)) return
   const failure = answer.endsWith('refused') ? 'the connection was refused' : 'there was no answer'
   return refused(`${name} cannot connect to the old cluster at ${url}`, {
@@ -68,7 +69,10 @@ const asker = ({ members }: ClusterState) => reachable(members)[0]!
 
 const statusAt = async (cluster: ClusterState, url = cluster.runState.oldClusterUrl) => {
   const etcdctl = etcdctlAt(url)
-  const status = readEndpointStatus(await asker(cluster).output(sh`${etcdctl} endpoint status -w json`))
+  // Each caller refuses an old member that does not answer.
+  const status = readEndpointStatus(
+    (await asker(cluster).tryOutput(sh`${etcdctl} endpoint status -w json`)).text,
+  )
   const because = status && wrongAnswerIn(status.version, status.memberId)
   if (!because) return status
   throw refused(`Cannot read the state of the old member at ${url}`, {
@@ -85,7 +89,7 @@ export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem
   const old = unlistedMembers(cluster)
   const etcdctl = etcdctlAt(oldClusterUrl)
   const login = await asker(cluster).output(sh`${etcdctl} role list 2>&1 >/dev/null || :`)
-  if (/user name|permission denied/.test(login ?? ''))
+  if (/user name|permission denied/.test(login))
     return refused('The old cluster has authentication on, and the runbooks cannot log in', {
       state,
       next: 'read “Authentication” in docs/coming-from.md, then run `etcdctl --user root auth disable` on an old member',
@@ -97,6 +101,7 @@ export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem
       state,
       next: 'check the URL, the quorum of the old cluster, and that pki.clientCa is its CA',
     })
+  if (login.includes('Error: ')) return unknownAuth(login)
   // A machine that was down during --back still has its data, and its record of the old members.
   const withOtherData = await hostsWhere(
     members.filter(member => member.hasData && !member.operationMarker && !listEntry(member)),

@@ -12,6 +12,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
+import { unknownAuth } from '../../etcd/clients/users.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { type ClusterState, inspect, type Member } from '../../etcd/cluster/state.ts'
 import { clientPairPaths, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
@@ -121,8 +122,8 @@ const tlsFault = async (member: Member, errors: string): Promise<Details | undef
 const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
   const { name, etcdctl, output, status } = member
   const errors = status
-    ? ((await output(sh`${etcdctl} role list 2>&1 >/dev/null || :`)) ?? '')
-    : ((await output(sh`${etcdctl} endpoint status 2>&1 >/dev/null || :`)) ?? '')
+    ? await output(sh`${etcdctl} role list 2>&1 >/dev/null || :`)
+    : await output(sh`${etcdctl} endpoint status 2>&1 >/dev/null || :`)
   if (errors.includes('no etcdctl'))
     return refused(`${name} has no etcdctl`, {
       because: 'it is neither on PATH, nor next to the running etcd in a directory of root',
@@ -142,7 +143,7 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
       ],
     })
   }
-  if (status) return
+  if (status) return errors.includes('Error: ') ? unknownAuth(errors) : undefined
   if (member.wrongAnswer)
     return refused(`Cannot read the state of ${name}`, {
       because: member.wrongAnswer,

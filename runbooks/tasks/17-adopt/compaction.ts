@@ -1,4 +1,3 @@
-import { failed } from '../../../lib/errors/problem.ts'
 import type { Loss } from '../../../lib/steps/losses.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { kubernetesPrefixes } from '../../etcd/clients/programs/kubernetes/index.ts'
@@ -16,12 +15,7 @@ export async function kubernetesCompacts(member: Member): Promise<boolean> {
     member.output(sh`${member.etcdctl} get ${KEY} --keys-only`),
     findPrefixes(member, kubernetesPrefixes),
   ])
-  if (found?.trim() === KEY || prefixes.length) return true
-  if (found !== undefined) return false
-  throw failed(`Cannot read the key ${KEY} on ${member.name}`, {
-    because: 'it shows whether Kubernetes compacts this cluster',
-    next: 'check that the member serves reads, then run the same command again',
-  })
+  return found.trim() === KEY || prefixes.length > 0
 }
 
 /** A warning if the inventory switches compaction off, and nothing else compacts. */

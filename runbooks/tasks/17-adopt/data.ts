@@ -24,7 +24,7 @@ const mountPointOf = async (member: Member, path: string): Promise<string> => {
     member.output(sh`readlink -m ${path}`),
     readMounts(member, '/proc/mounts'),
   ])
-  const above = mounts.map(({ mountPoint }) => mountPoint).filter(one => isInDirectory(resolved || path, one))
+  const above = mounts.map(({ mountPoint }) => mountPoint).filter(one => isInDirectory(resolved, one))
   return above.sort().at(-1) ?? '/'
 }
 

@@ -40,7 +40,7 @@ const covers = (bound: string[], address: string) =>
 
 /** A single member can advertise a name that only its own /etc/hosts has. The login address then reaches it more surely. */
 const isUsefulName = async ({ address, status, output }: Member, name: string) => {
-  const resolved = linesAfter((await output(sh`resolve_names ${DNS_TIMEOUT} ${name}`)) ?? '', `${name} `)
+  const resolved = linesAfter(await output(sh`resolve_names ${DNS_TIMEOUT} ${name}`), `${name} `)
   return resolved.some(isIP) && !(status?.list?.members.length === 1 && resolved.includes(address))
 }
 

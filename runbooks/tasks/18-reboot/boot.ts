@@ -4,7 +4,7 @@ import { asWord, isPath } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
-import { type Mount, readMounts, volumesOf } from '../../etcd/cluster/disk-space.ts'
+import { isMountPoint, type Mount, readMounts, volumesOf } from '../../etcd/cluster/disk-space.ts'
 import { REMOTE } from '../../etcd/health/preflight/disks.ts'
 
 // States that do no harm while a machine runs, but keep it from coming back with ssh. The messages leave out its name.
@@ -36,8 +36,7 @@ const failingMount = async (machine: Host, path: string, mounts: Mount[]) => {
   const because = 'if a mount fails, the machine boots into emergency mode, without ssh'
   // The path may be a link.
   const isMounted =
-    ['/', ...mounts.map(({ mountPoint }) => mountPoint)].includes(path) ||
-    (await machine.output(sh`mountpoint -q ${path}`)) !== undefined
+    ['/', ...mounts.map(({ mountPoint }) => mountPoint)].includes(path) || (await isMountPoint(machine, path))
   if (!isMounted)
     return refused(`the boot needs ${shown}, which is not mounted`, {
       because,
@@ -47,11 +46,9 @@ const failingMount = async (machine: Host, path: string, mounts: Mount[]) => {
       ],
     })
 
-  if (path === '/' && (await machine.output('systemd-detect-virt --container'))) return
+  if (path === '/' && (await machine.test('systemd-detect-virt --container'))) return
   const [output] =
-    WRONG_SOURCE.exec(
-      (await machine.output(sh`findmnt --verify --mountpoint ${path} || read_failed findmnt 1 || :`)) ?? '',
-    ) ?? []
+    WRONG_SOURCE.exec(await machine.output(sh`findmnt --verify --mountpoint ${path} || [ $? = 1 ]`)) ?? []
   if (!output) return
   return refused(`/etc/fstab is wrong for ${shown}`, {
     because,
@@ -88,7 +85,7 @@ const fullBootDisk = async (machine: Host) => {
 
 /** A file that the boot loader needs is missing or damaged. An upgrade can repair that. */
 export const brokenBootFile = async (machine: Host) => {
-  const [path] = linesOf(await machine.output('broken_boot_files || read_failed broken_boot_files'))
+  const [path] = linesOf(await machine.output('broken_boot_files'))
   if (!path) return
   const repair = path.endsWith('grub.cfg') ? 'create it again with grub-mkconfig' : 'reinstall that kernel'
   return refused(`${asWord(path)} is missing or damaged`, {
@@ -101,7 +98,7 @@ export const brokenBootFile = async (machine: Host) => {
 const WITHOUT_SSH = /^(rescue|emergency|poweroff|halt|reboot)\.target$/
 
 const wrongDefaultTarget = async (machine: Host) => {
-  const target = (await machine.output('systemctl get-default || read_failed systemctl')) ?? ''
+  const target = await machine.output('systemctl get-default')
   if (!WITHOUT_SSH.test(target)) return
   return refused(`it would boot into ${target}`, {
     because: 'that target starts neither sshd nor other services',
@@ -110,7 +107,7 @@ const wrongDefaultTarget = async (machine: Host) => {
 }
 
 const invalidSshdSettings = async (machine: Host) => {
-  const output = await machine.output('sshd_errors || read_failed sshd')
+  const output = await machine.output('sshd_errors')
   if (!output) return
   return refused('sshd rejects its settings', {
     because: 'sshd would not start at boot',

@@ -59,8 +59,8 @@ export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<
 /** A machine may not boot with a half-installed kernel or boot loader. */
 export const unfinishedPackageUpgrade = async (machine: Host): Promise<Problem | undefined> => {
   const [manager, packages] = await Promise.all([
-    machine.output('running_package_manager || read_failed running_package_manager 1'),
-    machine.output('unfinished_packages || read_failed unfinished_packages'),
+    machine.output('running_package_manager'),
+    machine.output('unfinished_packages'),
   ])
   if (manager)
     return notRebooting(machine, `${manager} is changing packages`, {
@@ -148,7 +148,7 @@ const isOwnMachine = async (run: Run, machine: Host) =>
 
 /** etcd can still serve while systemd stops other units, for example after a killed run. */
 const isShuttingDown = async (host: Host) =>
-  (await host.output('systemctl show -p SystemState --value || read_failed systemctl')) === 'stopping' &&
+  (await host.output('systemctl show -p SystemState --value')) === 'stopping' &&
   refused(`${host.name} is shutting down`, { next: 'wait until it is back, then run the same command again' })
 
 const otherHostDown = (run: Run, machine: Host) =>

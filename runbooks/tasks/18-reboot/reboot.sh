@@ -18,12 +18,12 @@ needs_reboot() { # prints yes or no, or the error of dnf
 
 unfinished_packages() { # prints the packages of a failed or interrupted upgrade
   if command -v apt-get >/dev/null; then
-    report=$(dpkg-query -W -f '${db:Status-Abbrev} ${Package}\n') || read_failed dpkg-query
+    report=$(dpkg-query -W -f '${db:Status-Abbrev} ${Package}\n') || return
     # The second letter is i for installed, n for not installed, and c if only configuration files are left.
     printf '%s\n' "$report" | awk '$1 !~ /^.[inc]$/ { print $2 }'
   elif command -v dnf >/dev/null && ! report=$(dnf -C --disablerepo='*' check --duplicates); then
     # Errors exit with code 1 too.
-    printf '%s\n' "$report" | sed -n 's/ is a duplicate with .*//p' | grep . || read_failed 'dnf check --duplicates'
+    printf '%s\n' "$report" | sed -n 's/ is a duplicate with .*//p' | grep .
   fi
 }
 
@@ -43,7 +43,7 @@ broken_boot_files() { # prints the files of the newest kernel and of GRUB that a
   if [ ! -s "$initramfs" ]; then
     printf '%s\n' "$initramfs"
   elif [ "$(find "$initramfs" -newerct "@$(sed -n 's/^btime //p' /proc/stat)")" ]; then # unpacking takes seconds
-    lsinitramfs "$initramfs" >/dev/null || [ $? = 127 ] || printf '%s\n' "$initramfs"
+    ! command -v lsinitramfs >/dev/null || lsinitramfs "$initramfs" >/dev/null || printf '%s\n' "$initramfs"
   fi
 }
 
@@ -54,11 +54,11 @@ sshd_errors() { # prints why sshd would not start
 running_package_manager() { # prints the program that has the lock of dpkg or rpm open for writing
   lock=$(find /proc/[0-9]*/fd -perm -200 \( -lname '/var/lib/dpkg/lock*' -o -lname '/usr/*/.rpm.lock' \
     -o -lname /var/lib/rpm/.rpm.lock \) | head -n 1)
-  [ -z "$lock" ] || cat "${lock%/fd/*}/comm"
+  [ -z "$lock" ] || ignore_missing cat "${lock%/fd/*}/comm"
 }
 
 # apt-get's own list "kept back" leaves out an update whose dependency is missing.
 kept_back_packages() { # prints the packages whose update an upgrade leaves out, unless they are held
   command -v apt-get >/dev/null || return 0
-  apt list --upgradable | sed -n 's,/.*,,p' | grep -vxF -e "$({ pending_upgrades && apt-mark showhold; } | cut -d : -f 1)"
+  apt list --upgradable | sed -n 's,/.*,,p' | grep -vxF -e "$({ pending_upgrades && apt-mark showhold; } | cut -d : -f 1)" || [ $? = 1 ]
 }

@@ -27,7 +27,7 @@ const TIMER_STAMP = `/var/lib/systemd/timers/stamp-${paths.backupTimer}`
 
 /** The names in a directory that match a shell pattern, as paths. */
 export const pathsIn = async (host: Host, directory: string, pattern: string): Promise<string[]> =>
-  linesOf(await host.output(sh`find -H ${directory} -mindepth 1 -maxdepth 1 -name ${pattern}`))
+  linesOf(await host.output(sh`ignore_missing find -H ${directory} -mindepth 1 -maxdepth 1 -name ${pattern}`))
     .filter(path => isPath(path) && dirname(path) === directory)
     .sort()
 

@@ -102,5 +102,5 @@ export const noManagedPackages: Resource[] = [
   unheldEtcd,
   purged('keepalived', hasUnmanaged(paths.keepalivedConfig)),
   purged('haproxy', hasUnmanaged(paths.haproxyConfig)),
-  ...['ufw', 'nftables', 'restic'].map(name => purged(name, host => host.output(sh`other_uses ${name}`))),
+  ...['ufw', 'nftables', 'restic'].map(name => purged(name, host => host.test(sh`other_uses ${name}`))),
 ]

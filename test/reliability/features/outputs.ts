@@ -40,7 +40,7 @@ export const createOutputs = (
     if (script.includes('hashkv')) return JSON.stringify([{ HashKV: { header, hash: 1 } }])
     if (script.includes('get health')) return leader ? JSON.stringify({ header }) : ''
     if (script.includes('--consistency=s')) return JSON.stringify({ header, count: 3 })
-    if (script.endsWith('echo serves')) return leader ? 'serves' : ''
+    if (script.endsWith('alarm list || exit 1')) return leader ? '' : undefined
     return users.hooks.output!(m, script, undefined as never)
   }
 
@@ -52,7 +52,7 @@ export const createOutputs = (
       return [...own, ...(holders().includes(m) ? ['2: eth0 inet 10.0.0.20/32'] : [])].join('\n')
     }
     if (script.startsWith('ip -o route'))
-      return `${words.at(-1)} dev eth0 src ${words.at(-1)!.slice(0, 5)}${m.address.slice(5)} uid 0`
+      return `${words[3]} dev eth0 src ${words[3]!.slice(0, 5)}${m.address.slice(5)} uid 0`
     if (script.startsWith('ss -Hltn'))
       return listeners(m)
         .map(
@@ -62,7 +62,7 @@ export const createOutputs = (
     const [, endpoint] = /\/dev\/tcp\/([\d./]+)/.exec(script) ?? []
     if (endpoint) return portState(m, endpoint) === 'open' ? '' : undefined
     if (name === 'probe_ports') return words.map(one => `${one} ${portState(m, one)}`).join('\n')
-    if (name === 'socket_client') return 'socat'
+    if (name === 'has_socket_client') return 'socat'
     if (script.includes('haproxy_backends') && m.files.has('active haproxy.service'))
       return [...textOf(m, paths.haproxyConfig)!.matchAll(/^ *server (\S+) ([\d.]+):(\d+)/gm)]
         .map(([, name, address, port]) => {
@@ -75,13 +75,14 @@ export const createOutputs = (
     if (name === 'has_raft_snapshot') return m.files.has('raft snapshot') ? '1.snap' : undefined
     if (name === 'available_versions')
       return ['3.5.33', '3.6.17'].map(version => `available ${words[1]} ${version}-1`).join('\n')
-    if (script === '/usr/bin/etcd --version' && m.files.has('package etcd-server'))
+    if (script.startsWith('/usr/bin/etcd --version') && m.files.has('package etcd-server'))
       return `etcd Version: ${textOf(m, 'package etcd-server')!.split('-')[0]}`
     if (script.includes('"cluster-id"')) return dataOf(m)?.cluster.toString(16)
     if (name === 'restored_wal' && (dataOf(m)?.revision ?? 0) > 1e6) return m.runs ? 'written' : 'untouched'
     if (name === 'saved_survivor') return survivor
-    if (name === 'ls' && m.files.has(script.slice(3))) return script.slice(3)
-    if (script.startsWith(`ls -d ${BACKUPS}`)) return manifestsOn(m)[0] && JSON.parse(manifestsOn(m)[0]!).file
+    if (script.startsWith('test -e ') && m.files.has(script.slice(8))) return ''
+    if (script.startsWith(`ignore_missing ls -d ${BACKUPS}`))
+      return manifestsOn(m)[0] && JSON.parse(manifestsOn(m)[0]!).file
     if (script.startsWith(`directory=${BACKUPS}`)) return manifestsOn(m).join('\n')
     if (/^cat \S+\.db$/.test(script)) {
       const [sum] = /[0-9a-f]{64}/.exec(`${script} ${textOf(m, words[0]!)} ${survivor}`)!

@@ -23,7 +23,7 @@ const ETCD_WRITE =
 const ETCD_TOOL = /etcd[cu]tl|^\$/
 
 /** `command -v NAME` and messages only name a program. In any other command, each word can start a wrapped command. */
-const NAMING = /^(command -v|echo|printf|die|die_with_output|read_failed|awaiting|grep|\[) /
+const NAMING = /^(command -v|echo|printf|die|die_with_output|awaiting|grep|\[) /
 
 const changesIn = (script: string): string[] =>
   commandsOf(script).flatMap(({ words }) => {

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { filesIn, textOf } from './docs/files.ts'
 import { commandsOf, functionsOf } from './shell-commands.ts'
 
-// host.$ and host.output also run in a dry run and in status, without the lock. So they must change nothing.
+// host.$, host.output and host.test also run in a dry run and in status, without the lock. So they must change nothing.
 
 const sources = (pattern: RegExp) => ['lib', 'runbooks'].flatMap(folder => filesIn(folder, pattern))
 const functions = functionsOf(
@@ -22,7 +22,7 @@ const READERS = [
   /sed(?!.* (-\w*i|--in-place))/,
   /sort(?!.* (-\w*o|--output))/,
   /journalctl(?!.* --(vacuum|rotate|flush))/,
-  /systemctl (-q )?(cat|show|is-active|is-enabled|get-default)|systemd-analyze calendar|systemd-sysctl --cat-config/,
+  /systemctl (-q )?(cat|show|is-active|is-enabled|get-default)|systemd-analyze calendar|\$sysctl --cat-config/,
   /ip -o (addr show|neigh show|route get)|firewall-cmd --state|iptables -S|nft list|ufw show/,
   /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
   /restic version$|date \+\S+$/,
@@ -35,7 +35,14 @@ const READERS = [
 ].map(({ source }) => new RegExp(`^(${source})( |$)`, 's'))
 
 /** Commands that run their arguments, and the number of words before that command. */
-const WRAPPERS: Record<string, number> = { exec: 0, timeout: 1, xargs: 1, http_get: 4, member_status: 1 }
+const WRAPPERS: Record<string, number> = {
+  exec: 0,
+  ignore_missing: 0,
+  timeout: 1,
+  xargs: 1,
+  http_get: 4,
+  member_status: 1,
+}
 
 /** These pass their arguments to etcdctl. So does `"$@" WORDS`. */
 const ETCDCTL = /^(etcdctl(_at|_over|_with)?|scratch_etcdctl|\$@)$/
@@ -84,7 +91,8 @@ const changesIn = (script: string, callers: string[] = []): string[] =>
 
 const LITERAL = /(?:sh)?`((?:\\.|\$\{(?:[^{}]|\{[^{}]*\})*\}|[^`\\])*)`|'((?:\\.|[^'\\])*)'/.source
 /** `output(script)` only passes on the script of its caller. */
-const CALL = /(?<!live\.)\boutput\((?!script\))\s*|\.\$(?:\([^`]*\))?(?=`)/g
+const CALL =
+  /(?<!live\.)(?:\b(?:output|tryOutput)|(?:\b(?:host|member|node|machine|peer|from)\.|await )test)\((?!script\))\s*|\.\$(?:\([^`]*\))?(?=`)/g
 
 const EXPORTS = sources(/\.ts$/)
   .map(textOf)
@@ -118,6 +126,7 @@ test('the check finds changes in lists, substitutions, redirections, wrappers an
     ['etcdctl_at "$url" --command-timeout=2s del get', 'etcdctl_at $url --command-timeout=2s del get'],
     ['timeout -s KILL 5 reboot', 'reboot'],
     ['ls | xargs -r rm', 'rm'],
+    ['ignore_missing rm /a', 'rm /a'],
     ['sed -n -i p a', 'sed -n -i p a'],
     ['find a -name b -delete', 'find a -name b -delete'],
     ['systemctl -q restart etcd', 'systemctl -q restart etcd'],

@@ -35,7 +35,7 @@ for (const [state, purge, expected] of [
   test(`a leftover etcd-server in the state ${state}gets: ${expected.join(', ') || 'nothing'}`, async () => {
     let isHeld = false
     const w: Hosts = simulate(withConfig(), {
-      output: (_, script) => (script.endsWith("Abbrev}' etcd-server") ? (isHeld ? 'hi ' : state) : undefined),
+      output: (_, script) => (script.includes("Abbrev}' etcd-server") ? (isHeld ? 'hi ' : state) : undefined),
       functions: {
         'apt-mark': () => {
           isHeld = true

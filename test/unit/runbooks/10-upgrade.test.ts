@@ -35,6 +35,7 @@ const started = async (spec = cluster(), backup?: Manifest, v2Key?: string) => {
       if (script.startsWith('first_v2_key') && m.files.has('1.snap')) return v2Key
       if (script.includes('endpoint status') && w.log.some(line => line.includes('downgrade enable')))
         return `"enabled":true,"storageVersion":"${++polls > 4 ? '3.5.0' : '3.6.0'}"`
+      if (script === 'etcdctl endpoint status -w json') return '"storageVersion":"3.6.0"'
     },
   })
   if (spec.pki.from) await w.run(pki)

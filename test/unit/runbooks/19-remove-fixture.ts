@@ -35,7 +35,7 @@ export const running = async (backupError?: string) => {
       userdel: m => m.files.get('process of etcd')?.text ?? move(m, ['getent passwd etcd']),
     },
     output: (m, script) => {
-      if (/^(getent passwd etcd|other_uses)/.test(script)) return m.files.get(script)?.text
+      if (/^(getent passwd etcd|other_uses)/.test(script)) return m.files.get(script.split(' ||')[0]!)?.text
       if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
       if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
       if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)

@@ -28,7 +28,7 @@ const answerOf = ({ texts = {}, files = {}, unit = {}, outputs = {} }: Answers, 
       : undefined
   if (kind === 'text') return texts[about]
   if (kind === 'unit') return unit
-  if (about.startsWith('base64')) return NOBODY.toString('base64')
+  if (about.startsWith('ignore_missing base64')) return NOBODY.toString('base64')
   return Object.entries(outputs).find(([part]) => about.includes(part))?.[1]
 }
 

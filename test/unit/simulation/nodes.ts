@@ -95,7 +95,7 @@ const running = (m: ClientMachine) =>
 
 /** The output of a script that reads a node. */
 export const nodeOutput = (m: ClientMachine, script: string): string | undefined => {
-  const [name, ...words] = script.replace(/ \|\| read_failed.*/, '').split(' ')
+  const [name, ...words] = script.replace(/^ignore_missing /, '').split(' ')
   if (name === 'describe_programs')
     return running(m)
       .filter(program => program.name === words[0])
@@ -124,7 +124,7 @@ export const nodeOutput = (m: ClientMachine, script: string): string | undefined
   if (script.startsWith('readlink -m -- ')) return m.files.get(words[2]!)?.target ?? words[2]
   if (script.startsWith('id -gn -- '))
     return words[2] === 'root' || m.files.has(`user ${words[2]}`) ? words[2] : undefined
-  if (script.startsWith('find -H ') && script.includes('*.yml'))
+  if (name === 'find' && script.includes('*.yml'))
     return [...m.files.keys()].filter(path => dirname(path) === words[1] && /\.ya?ml$/.test(path)).join('\n')
 }
 

@@ -158,6 +158,7 @@ postgresql:
   )
 
   const output = (m: Machine, script: string): string | undefined => {
+    if (script.startsWith('has_database') && 'patroni' in m) return ''
     if (script.startsWith('upstream_of') && 'patroni' in m)
       return (m as PatroniMachine).patroni.upstream ?? ''
     if (script.includes('patroni.dynamic.json')) return remembersPause(m) ? '' : undefined

@@ -111,7 +111,7 @@ export const credentialFiles = (elsewhere: Elsewhere): Resource[] => {
 /** A binary from restic's releases replaces the package. */
 const resticProgram: Resource = async host => {
   const [own, change] = await Promise.all([
-    host.output('ls /usr/local/bin/restic'),
+    host.test('test -e /usr/local/bin/restic'),
     osPackage('restic')(host),
   ])
   return own ? undefined : change

@@ -67,7 +67,7 @@ export const entriesIn = (value: unknown): string[] =>
 /** The endpoints that answer, with their addresses as the node resolves them. */
 const openEndpoints = async (node: Host, endpoints: Endpoint[]): Promise<Endpoint[]> => {
   const probe = async ({ host, port }: Endpoint) =>
-    linesOf(await node.output(sh`addresses_if_open ${host} ${port} || read_failed bash`)).map(line => ({
+    linesOf(await node.output(sh`addresses_if_open ${host} ${port}`)).map(line => ({
       host: withoutLoopback(node, line),
       port,
     }))

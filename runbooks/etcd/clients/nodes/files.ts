@@ -87,7 +87,7 @@ export const otherUse = async (
   own?: RegExp,
 ): Promise<string | undefined> => {
   const [named, isForeign, ...real] = await Promise.all([
-    node.output(sh`named_files || read_failed named_files`),
+    node.output('named_files'),
     hasForeignCa(node, folder, paths[0]!),
     ...paths.map(path => realPath(node, path)),
   ])

@@ -1,15 +1,9 @@
-import {
-  failed,
-  type Problem,
-  refused,
-  runbookCommand,
-  unlessInterrupted,
-} from '../../../../lib/errors/problem.ts'
+import { type Problem, refused, runbookCommand, unlessInterrupted } from '../../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import { inspect, serving } from '../../cluster/state.ts'
 import { type ClientFolder, secondUser, usesGateway } from '../access.ts'
 import { acceptsPassword } from '../passwords.ts'
-import { hasUser, isAuthEnabled } from '../users.ts'
+import { hasUser, isAuthEnabled, unknownAuth } from '../users.ts'
 import { folderText } from './files.ts'
 
 // A folder can be ahead of etcd. Only 13-client-access creates its user, sets its password, and switches authentication on.
@@ -19,10 +13,9 @@ export type Login = { username: string; password: string }
 /** `isOn` is also true after the earlier steps of a dry run. */
 export const readAuth = async (cluster: Cluster) => {
   const [member] = serving(await inspect(cluster))
-  const isOn = member && (await isAuthEnabled(member))
-  if (isOn === undefined)
-    throw failed('Cannot read whether authentication is on', { next: runbookCommand('status') })
-  return { member: member!, isOn: isOn || member!.wouldChange('authentication'), checksPasswords: isOn }
+  if (!member) throw unknownAuth('no member serves')
+  const isOn = await isAuthEnabled(member)
+  return { member, isOn: isOn || member.wouldChange('authentication'), checksPasswords: isOn }
 }
 
 /** The client's user or its second user, if it has the password of the folder. Undefined if neither has: the node then keeps its `current` login. */

@@ -12,15 +12,13 @@ import { unknownLayout } from './processes.ts'
 const isUnused = async (cluster: Cluster, { access: { all, kubernetes, read, write } }: ClientFolder) => {
   const [member] = serving(await inspect(cluster))
   const prefixes = all ? [kubernetes ? '/' : ''] : [...read, ...write]
-  return (await member?.output(sh`has_keys ${prefixes}`)) === 'no'
+  return (await member?.tryOutput(sh`has_keys ${prefixes}`))?.text === 'no'
 }
 
 /** A client that only reads or locks has no keys, although it works. */
 const isConnected = async ({ cluster: { etcd, haproxy }, output }: Host) => {
   const ports = [...new Set([etcd.clientPort, haproxy.port])]
-  return (await Promise.all(ports.map(port => output(sh`program_sockets ${port} || read_failed ss`)))).some(
-    Boolean,
-  )
+  return (await Promise.all(ports.map(port => output(sh`program_sockets ${port}`)))).some(Boolean)
 }
 
 /** A warning for a client without keys, and a refusal for any other. `how` starts the client. */
@@ -39,7 +37,7 @@ export const notInstalled = async (node: Host, folder: ClientFolder, message: st
 
 /** The account that owns the client's key. It is root until the client is installed. @throws as `notInstalled` */
 export async function ownerOfKey(node: Host, folder: ClientFolder, user: string, key: string) {
-  const group = await node.output(sh`id -gn -- ${user}`)
+  const group = await node.output(sh`id -gn -- ${user} || [ $? = 1 ]`)
   if (group && !LOGIN.test(group)) throw unknownLayout(`the group of ${user} has no usual name`)
   if (group) return { user, group }
   const missing = await notInstalled(node, folder, `${node.name} has no Unix account ${user}`)

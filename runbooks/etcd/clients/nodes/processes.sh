@@ -39,9 +39,9 @@ describe_programs() { # NAME: prints `process PID USER GROUP`, and more lines fo
 newer_than_process() { # PID FILE...: prints the files that were written after its start
   now=$(date +%s.%N)
   start=$(awk -v now="$now" '{ sub(/.*\) /, ""); ticks[NR] = $20 } END { if (NR == 2) printf "%.2f", now - (ticks[2] - ticks[1]) / 100 + 0.5 }' \
-    "/proc/$1/stat" /proc/self/stat 2>/dev/null) || return 0
+    "/proc/$1/stat" /proc/self/stat) || [ ! -d "/proc/$1" ] || return
   shift
-  find "$@" -maxdepth 0 -newermt "@$start" ! -newermt "@$now" 2>/dev/null || :
+  [ -z "$start" ] || ignore_missing find "$@" -maxdepth 0 -newermt "@$start" ! -newermt "@$now"
 }
 
 # Shown as: wait until $1 has stayed up for 3 s
@@ -99,7 +99,7 @@ named_files() { # prints `PROGRAM FLAG PATH`
 
 addresses_if_open() { # HOST PORT: prints `open` and the addresses of HOST, if it accepts a connection
   # shellcheck disable=SC2016 # expands in bash
-  timeout 3 bash -c ': <>"/dev/tcp/$1/$2"' - "$@" 2>/dev/null || case $? in 1 | 124) return 0 ;; *) return 1 ;; esac
+  timeout 3 bash -c ': <>"/dev/tcp/$1/$2"' - "$@" || case $? in 1 | 124) return 0 ;; *) return 1 ;; esac
   echo open
   getent ahosts "$1" | cut -d ' ' -f 1
 }

@@ -28,7 +28,7 @@ export const unknownLayout = (because: string): Problem => refused('', { kind: '
 
 /** The processes of a program: see processes.sh. @throws Problem if the node's answer is invalid */
 export const findPrograms = async (node: Host, name: string): Promise<RunningProgram[]> => {
-  const answer = (await node.output(sh`describe_programs ${name} || read_failed describe_programs`)) ?? ''
+  const answer = await node.output(sh`describe_programs ${name}`)
   return answer
     .split(/^process /m)
     .slice(1)

@@ -41,7 +41,7 @@ export async function cannotWrite(
   writer: string,
   directory: string,
 ): Promise<Problem | undefined> {
-  const answer = await node.output(sh`write_obstacle ${writer} ${directory} || read_failed write_obstacle`)
+  const answer = await node.output(sh`write_obstacle ${writer} ${directory}`)
   if (!answer) return
   return failed(`${writer} cannot write to ${directory} on ${node.name}`, {
     kind: 'disk',

@@ -10,7 +10,7 @@ const FAULTS = {
 
 /** Tries the options that some implementations of the coreutils lack. The refusal has exit code 5. */
 export const brokenCoreutils = async (host: Host): Promise<Problem | undefined> => {
-  const broken = linesOf(await host.output('broken_tools || read_failed broken_tools'))
+  const broken = linesOf(await host.output('broken_tools'))
   const faults = Object.entries(FAULTS).filter(([tool]) => broken.includes(tool))
   if (!faults[0]) return
   return refused(`The runbooks cannot use the coreutils of ${host.name}`, {

@@ -101,9 +101,7 @@ const wrongBootOptions = (volume: Volume, fstab: Mount[]) => {
 
 const manualMounts = async (member: Member) =>
   linesOf(
-    await member.output(
-      sh`manual_mounts ${(await readableDirectories(member)).map(({ path }) => path)} || read_failed manual_mounts`,
-    ),
+    await member.output(sh`manual_mounts ${(await readableDirectories(member)).map(({ path }) => path)}`),
   ).map(path =>
     warning(`${asWord(path)} is mounted, but is not in /etc/fstab`, {
       kind: NEXT_BOOT,

@@ -38,12 +38,9 @@ const describeAddresses = async (host: Host): Promise<string> =>
     .map(known => `${known.address} on ${known.interface}`)
     .join(', ') || 'no address'
 
-/** A missing ip(8) is reported as a missing tool. */
-const hasIpCommand = async (host: Host) => (await addressesOf(host)).length > 0
-
 const wrongAddress = async (host: Host, key: 'address' | 'peerAddress', expectedInterface?: string) => {
   const address = host[key]
-  if (!isIP(address) || !(await hasIpCommand(host))) return
+  if (!isIP(address)) return
   const found = await interfaceWith(host, address)
   if (!found)
     return refused(`it does not have ${address}, its ${key}`, {
@@ -68,8 +65,7 @@ const otherHostname = async (host: Host) => {
 
 const missingRoutes = (member: Member) =>
   otherMembers(member).map(async ({ name, peerAddress }) => {
-    if (!isIP(peerAddress) || (await sourceTowards(member, peerAddress)) || !(await hasIpCommand(member)))
-      return
+    if (!isIP(peerAddress) || (await sourceTowards(member, peerAddress))) return
     return refused(`no route to ${name} (${peerAddress})`, {
       because: 'members must be able to connect to each other',
       next: [

@@ -63,7 +63,7 @@ const PACKAGES = [
       'mkfifo',
     ],
   },
-  { name: 'util-linux', tools: ['flock', 'findmnt', 'mountpoint', 'unshare', 'nsenter'] },
+  { name: 'util-linux', tools: ['flock', 'findmnt', 'mountpoint', 'unshare', 'nsenter', 'setpriv'] },
   { name: 'findutils', tools: ['find'] },
   { name: 'gawk', tools: ['awk'] },
   { name: 'libc-bin', onRhel: 'glibc-common', tools: ['getent'] },
@@ -73,7 +73,8 @@ const PACKAGES = [
   ...['bash', 'tar', 'gzip', 'grep', 'sed', 'curl'].map(name => ({ name, onRhel: name, tools: [name] })),
 ]
 
-const missingTools = async (host: Host) => {
+/** The tools that the runbooks need, and that a host lacks. */
+export const missingTools = async (host: Host) => {
   const { install, etcd } = host.cluster
   const downloads = isMember(host) && (['release', 'mirror'].includes(install.from) || etcd.discoveryUrl)
   const needed = PACKAGES.flatMap(({ tools }) => tools).filter(tool => tool !== 'curl' || downloads)
@@ -142,7 +143,7 @@ const lowMemory = async (member: Member) => {
 }
 
 const enforcingSelinux = async (member: Member) => {
-  if (member.hasData || (await member.output('getenforce')) !== 'Enforcing') return
+  if (member.hasData || (await member.output('selinux_mode')) !== 'Enforcing') return
   const { install, etcd } = member.cluster
   return warning('SELinux is enforcing', {
     because: `etcd may not start if files in ${install.directory} or ${etcd.dataBase} have wrong labels`,
@@ -171,11 +172,11 @@ const runningFapolicyd = async (member: Member) => {
 
 /** Only a warning, because the ports may have a label that HAProxy can use (haproxy_selinux(8)). */
 const confinedHaproxy = async (host: Host) => {
-  const [selinux, { ActiveState }] = await Promise.all([
-    host.output('getenforce && getsebool haproxy_connect_any'),
+  const [isConfined, { ActiveState }] = await Promise.all([
+    host.test(`[ "$(selinux_mode)" = Enforcing ] && getsebool -a | grep -x 'haproxy_connect_any --> off'`),
     host.unit(haproxyUnit),
   ])
-  if (ActiveState === 'active' || selinux !== 'Enforcing\nhaproxy_connect_any --> off') return
+  if (ActiveState === 'active' || !isConfined) return
   return warning('SELinux restricts the ports of HAProxy', {
     because: 'with the default policy, HAProxy cannot open its ports or connect to the members',
     next: onHost(host, 'setsebool -P haproxy_connect_any on'),
@@ -185,7 +186,6 @@ const confinedHaproxy = async (host: Host) => {
 const noReleaseArchive = async (member: Member) => {
   if (member.isInstalled || member.cluster.install.from === 'package') return
   const machine = await member.output('uname -m')
-  if (!machine) return
   const architecture = ARCHITECTURES.get(machine)
   if (!architecture) return notReleasedFor(machine)
   const { version } = member.cluster.etcd

@@ -54,7 +54,9 @@ export const oldPackages = (host: Host): Problems => {
 /** Checks the member's restic, or else the package that 08-backup would install. */
 export const oldResticOn = async (member: Host) => {
   if (!member.cluster.backup.elsewhere) return
-  const installed = versionIn(await member.output('PATH=/usr/local/bin:/usr/bin restic version'))
+  const installed = versionIn(
+    await member.output('PATH=/usr/local/bin:/usr/bin; ! command -v restic >/dev/null || restic version'),
+  )
   if (installed) return tooOld('restic', installed, ` on ${member.name}`)
   return tooOld('restic', await packageVersion(member, 'restic'), ` in the packages of ${member.name}`)
 }

@@ -36,7 +36,7 @@ manual_mounts() { # PATH...: prints the mount points of these paths that a reboo
 }
 
 unreachable_sites() { # URL...: prints curl's error if none of them answers
-  command -v curl >/dev/null || return 0
+  command -v curl >/dev/null || return 0 # the check of the tools reports that
   for url; do
     ! error=$(curl -sSI -m 8 -o /dev/null "$url" 2>&1) || return 0
   done
@@ -47,7 +47,7 @@ package_version() { # NAME: prints the installed version, or else the candidate 
   if command -v apt-get >/dev/null; then
     dpkg-query -W -f '${db:Status-Status} ${Version}\n' "$1" | sed -n 's/^installed //p' | grep . ||
       apt-cache policy "$1" | sed -n 's/^ *Candidate: //p'
-  else
+  elif command -v dnf >/dev/null; then
     rpm -q --qf '%{VERSION}\n' "$1" | grep '^[0-9]' ||
       dnf -C -q list "$1" | awk '$2 ~ /^[0-9]/ { print $2 }' | tail -n 1
   fi

@@ -35,7 +35,14 @@ const tolerant = (original: Cluster, failures: FailedRead[]): Cluster => {
       cluster,
       file: path => host.file(path).catch(record(path)),
       text: path => host.text(path).catch(record(path)),
-      output: script => host.output(script).catch(record(script)),
+      output: async script => (await host.output(script).catch(record(script))) ?? '',
+      test: async script => (await host.test(script).catch(record(script))) ?? false,
+      tryOutput: async script => {
+        const result = await host.tryOutput(script)
+        // The caller has its own finding for an etcd that does not answer.
+        if (result.failure && result.failure.kind !== 'exit-code') record(script)(result.failure)
+        return result
+      },
       unit: async name => (await host.unit(name).catch(record(name))) ?? { ActiveState: 'unreadable' },
       clock: async () => (await host.clock().catch(record('clock'))) ?? { offsetMs: 0, uncertaintyMs: 0 },
     }

@@ -15,7 +15,7 @@ import { ruleValues } from './rules.ts'
 /** The kernel has the rules of the managed file. */
 export const loadedRules: Resource = async host => {
   const program = firewallProgram(host.cluster)
-  const drift = await host.output(sh`[ ! -x ${program} ] || ${program} check || read_failed etcd-firewall`)
+  const drift = await host.output(sh`[ ! -x ${program} ] || ${program} check`)
   if (!drift) return
   return { resource: 'firewall', how: `load the rules again: ${drift.split('\n')[0]}`, restarts: true }
 }
@@ -76,7 +76,7 @@ export const otherFirewalls = async (host: Host) => {
   if (tool === 'off') return
   const active = await host.output(`! systemctl -q is-active firewalld || echo firewalld
 ! grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || [ -e ${firewallDirectory}/.ufw-was-off ] || echo ufw
-grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || ! iptables -S INPUT | grep -qx -e '-P INPUT DROP' || echo iptables`)
+grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || ! command -v iptables >/dev/null || ! iptables -S INPUT | grep -qx -e '-P INPUT DROP' || echo iptables`)
   if (tool === 'ufw' && linesOf(active).includes('iptables'))
     return refused('it has its own iptables rules', {
       because: 'enabling ufw would open ports that they block, such as ssh',

@@ -71,10 +71,10 @@ export const etcdOutput = (raft: Raft, node: Node, script: string): string | und
     ])
   if (script.includes('get health')) return commits ? JSON.stringify({ header }) : ''
   if (script.includes('--consistency=s')) return JSON.stringify({ header, count: writes })
-  if (script.endsWith('echo serves'))
+  if (script.endsWith('alarm list || exit 1'))
     return raft.peersOf(node).some(peer => script.includes(peer.address) && raft.commits(peer))
-      ? 'serves'
-      : ''
+      ? ''
+      : undefined
 }
 
 /** The output of `probe_ports` for all peer ports. */

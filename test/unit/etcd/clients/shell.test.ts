@@ -27,9 +27,9 @@ test('`auth status` is never sent while a member may run etcd 3.4, which would c
 test('no value of a key decides whether authentication is on', async t => {
   for (const [status, get, expected] of [
     ['echo Authentication Status: true', 'true', 'on'],
-    ['echo Authentication Status: false', 'echo permission denied', 'off'],
-    ['echo NAME: auth', 'echo x; echo permission denied', 'off'],
-    ['echo NAME: auth', 'echo permission denied >&2; false', 'on'],
+    ['echo Authentication Status: false', 'echo etcdserver: permission denied', 'off'],
+    ['echo NAME: auth', 'echo x; echo etcdserver: permission denied', 'off'],
+    ['echo NAME: auth', 'echo etcdserver: permission denied >&2; false', 'on'],
     ['false', 'echo context deadline exceeded >&2; false', 'context deadline exceeded'],
   ]) {
     const etcdctl = `case $* in *'auth status') ${status} ;; *--cluster*) ${versions('3.5.30')} ;; *) ${get} ;; esac`

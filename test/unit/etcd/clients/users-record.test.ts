@@ -59,7 +59,7 @@ for (const [what, change] of Object.entries<(one: ReturnType<typeof member>) => 
   'a page without metrics': ({ box }) => box.write('metrics', ''),
 }))
   test(`after ${what}, nothing that was remembered counts`, slowTest(), async t => {
-    const one = member(t, `*--user=*) echo permission denied >&2; false ;;`)
+    const one = member(t, `*--user=*) echo etcdserver: permission denied >&2; false ;;`)
     await one.read('team')
     await one.run({ parts: [': >"$SESSION/password"; login_error team password PROOF'] })
     assert.match((await one.read('team')).output, /^login PROOF$/m)

@@ -48,7 +48,7 @@ const balanced = async ({ readsDown = 0, hashOf = (_name: string): string => '"h
       if (query.includes('hashkv')) return hashOf(name)
       if (name !== 'lb1') return
       if (query === `text ${haproxyConfig}`) return HEADER
-      if (query === 'output socket_client') return 'socat'
+      if (query === 'output has_socket_client') return 'socat'
       if (query === 'unit haproxy.service') return { ActiveState: failing.has('unit') ? 'failed' : 'active' }
       if (query.includes('haproxy_backends') && failing.has('statistics')) return ''
       if (query.includes('haproxy_backends')) return ['etcd1', 'etcd2', 'etcd3'].map(stateOf).join('\n')

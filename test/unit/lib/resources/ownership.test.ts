@@ -72,8 +72,8 @@ test('local files without any header are not written', async () => {
 
 test('with rpm, a file is as packaged only if the installed package has it unchanged', async t => {
   const { run, stub } = sandbox(t)
-  const output = async (script: string) =>
-    (await run([sh`command() { false; }`, { parts: [script] }])).code ? undefined : ''
+  const test = async (script: string) =>
+    (await run([sh`command() { [ "$2" = rpm ]; }`, { parts: [script] }])).code === 0
   for (const [rpm, expected] of [
     ['[ $1 = -V ] || echo /etc/a.cfg', true],
     ['[ $1 = -q ] || { echo "S.5....T.  c /etc/other.cfg"; exit 1; }; echo /etc/a.cfg', true],
@@ -82,6 +82,6 @@ test('with rpm, a file is as packaged only if the installed package has it uncha
     ['echo package a is not installed; exit 1', false],
   ] as const) {
     stub('rpm', rpm)
-    assert.equal(await isAsPackaged({ output } as Host, '/etc/a.cfg', 'a'), expected, rpm)
+    assert.equal(await isAsPackaged({ test } as Host, '/etc/a.cfg', 'a'), expected, rpm)
   }
 })

@@ -47,8 +47,14 @@ test('a failed read throws its own error, and the other reads of its batch work'
   t.after(connections.get(host.machine)!.close)
   const reads = [
     ...['loop', 'good', 'missing'].map(name => host.text(`${folder}/${name}`)),
-    host.output('false || read_failed df'),
+    host.output('df --wrong-option'),
     host.output('echo other'),
+    host.test('true'),
+    host.test('false'),
+    host.test('grep x /missing'),
+    host.test('nonesuch | grep x'),
+    host.tryOutput('echo a').then(({ text }) => text),
+    host.tryOutput('echo a; exit 3').then(({ text, failure }) => [text, failure?.details.because]),
   ]
   const shown = ({ exit, message, details }: Problem) => `${exit} ${message}: ${details.because}`
   assert.deepEqual(await Promise.all(reads.map(read => read.catch(shown))), [
@@ -57,6 +63,12 @@ test('a failed read throws its own error, and the other reads of its batch work'
     undefined,
     '1 Cannot read the state of etcd1: df exited with code 1',
     'other',
+    true,
+    false,
+    '1 Cannot read the state of etcd1: grep exited with code 2',
+    '1 Cannot read the state of etcd1: nonesuch is not installed',
+    'a',
+    [undefined, 'echo exited with code 3'],
   ])
 })
 
@@ -70,9 +82,9 @@ test('an error shows its cause, and guesses one only if there is none', { skip }
   const shown = ({ details }: Problem) => [details.output, /name resolution/.test(adviceText(details.next))]
   const failures = [
     host.$`cat ${folder}/crash >&2; exit 2`,
-    host.output(`(cat ${folder}/crash >&2; exit 2) || read_failed etcdctl`),
-    host.output('(echo x509: expired >&2; false) || read_failed etcdctl'),
-    host.output('false || read_failed df'),
+    host.output(`(cat ${folder}/crash >&2; exit 2)`),
+    host.output('(echo x509: expired >&2; false)'),
+    host.output('false'),
   ]
   assert.deepEqual(await Promise.all(failures.map(failure => failure.catch(shown))), [
     [cause, false],
@@ -194,8 +206,8 @@ test(
       [text, text, text],
     )
     assert.deepEqual(
-      [failure.exitCode, await host.output('false'), sudoLogProblem(host)],
-      [7, undefined, undefined],
+      [failure.exitCode, await host.test('false'), sudoLogProblem(host)],
+      [7, false, undefined],
     )
     const log = readFileSync(`${run}/log`, 'latin1')
     assert.ok(log.length > 2 * text.length)
@@ -221,6 +233,7 @@ test('a syntax error names its file and line, and breaks only the scripts that u
 }, async t => {
   localSsh(t)
   const files = new Map([
+    ['batch.sh', SHELL_FILES.get('lib/ssh/batch.sh')!],
     ['good/answer.sh', 'answer() { double 21; }'],
     ['good/double.sh', 'double() { echo $(($1 * 2)); }'],
     ['tasks/typo.sh', '\n\nbroken() { if true; }'],

@@ -5,6 +5,7 @@ import type { Run } from '../../../../lib/steps/run.ts'
 import { waitFor } from '../../../../lib/steps/wait.ts'
 import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { exitsWith, fakeCluster } from '../../simulation/fake-hosts.ts'
 import { asked } from '../../simulation/fake-members.ts'
 import { simulate } from '../../simulation/simulation.ts'
 
@@ -30,4 +31,18 @@ test('the wait for peer connections ends with the error of a member that has cra
     return firstFailure(etcdService(run as Run).unavailable?.(members[0]!))
   })
   assert.equal(problem?.details.output, 'bad cipher')
+})
+
+test('a wait repeats a failed read, and throws it only at its end', async () => {
+  let failures = 2
+  const connected = await fakeCluster(
+    cluster(),
+    host => query => (failures-- > 0 ? exitsWith(124, host, query) : 'up'),
+  )
+  const check = async () => void (await connected.members[0]!.output('date'))
+  assert.deepEqual(await waitFor(connected, check), [])
+
+  failures = Number.POSITIVE_INFINITY
+  connected.facts.clear()
+  await assert.rejects(waitFor(connected, check, 0.15), { message: 'Cannot read the state of etcd1' })
 })

@@ -239,6 +239,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
   const tlsAnswer = (host: HostSpec, query: string): unknown => {
     const isPlaceholder = machineOf(host)?.files.get(paths.pair('server').certificate)?.text === 'x'
     const joinsWithoutCa = isAdmitting && !caExists(caPaths(demo, 'client'))
+    if (query.includes('base64') && machineOf(host)?.files.has(paths.revokedFile)) return
     return isPlaceholder && (isRestore || joinsWithoutCa) ? TLS_ANSWERS[query] : undefined
   }
 
@@ -253,7 +254,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       const staged = (name: string) => m.files.get(`${paths.restoreStaging(demo, host)}/${name}`)?.text
       if (script.startsWith('last_start')) return play.journal
       if (script.includes('"cluster-id"')) return play.loggedClusterId
-      if (script.startsWith('ls ') && m.files.has(script.slice(3))) return script.slice(3)
+      if (script.startsWith('test -e ') && m.files.has(script.slice(8))) return ''
       if (script.startsWith('saved_survivor')) return staged('survivor')
       if (script === listManifests(demo))
         return (backups.get(host.name) ?? []).map(one => JSON.stringify(one)).join('\n')
@@ -262,7 +263,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
         return JSON.stringify({ header: {}, count: play.keys || undefined })
       if (script.startsWith('restored_wal') && keysOf(host)?.startsWith('restored'))
         return m.files.has(`${dataOf(host)}/member/written`) ? 'written' : 'untouched'
-      if (script === '/usr/bin/etcd --version') return m.files.get('/usr/bin/etcd')?.text
+      if (script.startsWith('/usr/bin/etcd --version')) return m.files.get('/usr/bin/etcd')?.text
       if (script.includes('hashkv') && m.runs)
         return JSON.stringify([{ HashKV: { hash: play.hashes[host.name] ?? keysOf(host) } }])
       if (/^cat \S+\.db$/.test(script)) {

@@ -16,6 +16,7 @@ export const TLS_ANSWERS: Record<string, unknown> = {
   [`text ${paths.clientCaFile}`]: ca.certificate,
   [`text ${paths.peerCaFile}`]: ca.certificate,
   [`file ${paths.revokedFile}`]: { ...FILE, sha256: checksumOf(encodeCrl([])) },
+  [`output ignore_missing base64 -w 0 ${paths.revokedFile}`]: encodeCrl([]).toString('base64'),
 }
 for (const pair of (['server', 'peer', 'client'] as const).map(paths.pair)) {
   TLS_ANSWERS[`text ${pair.certificate}`] = certificate

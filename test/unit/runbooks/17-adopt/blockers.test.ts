@@ -70,7 +70,7 @@ test('the dry run for one member names --allow-downtime once, also next to anoth
 
 for (const [unit, is_easy_to_rename, expected] of [
   ['vitastor-etcd.service', 'yes', /^rename the unit.*disable --now vitastor-etcd.service.*16-move/s],
-  ['etcd@main.service', '', /^first delete each dependency.*Then rename(?!.*systemctl).*16-move/s],
+  ['etcd@main.service', undefined, /^first delete each dependency.*Then rename(?!.*systemctl).*16-move/s],
   ['snap.etcd.etcd.service', 'yes', /^keep using that tool.*16-move/],
   ['docker-0a1b.scope', 'yes', /^keep using that tool.*16-move/],
 ] as const)
@@ -78,7 +78,12 @@ for (const [unit, is_easy_to_rename, expected] of [
     const processes = `net:1\n55 net:1 /usr/bin/etcd 0::/system.slice/${unit}`
     const w = unmanaged(
       DEBIAN,
-      { describe_process: '', member_status: '', '/proc/self/ns/net': processes, is_easy_to_rename },
+      {
+        describe_process: '',
+        member_status: '',
+        '/proc/self/ns/net': processes,
+        ...(is_easy_to_rename && { is_easy_to_rename }),
+      },
       { query: (_, question) => (question === `unit ${unit}` ? { MainPID: '55' } : undefined) },
     )
     const { details } = await discovery(w)

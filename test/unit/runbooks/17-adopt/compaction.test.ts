@@ -44,7 +44,7 @@ for (const [title, setup, outputs, config] of CASES)
 test('--from writes no inventory if it cannot look for Kubernetes', async () => {
   const w = unmanaged()
   w.failReads((_, script) => script.includes('compact_rev_key'))
-  await assert.rejects(discovery(w).run(), { exit: 1, message: /Cannot read the key compact_rev_key/ })
+  await assert.rejects(discovery(w).run(), { exit: 1, message: /Cannot read the state of/ })
 })
 
 const HISTORY = /discards? the old values of all keys, except those of the last 1h/

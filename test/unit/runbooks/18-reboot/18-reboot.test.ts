@@ -52,7 +52,7 @@ const site = async (changed: Answers = {}, spec = TWO) => {
       if (query.startsWith('output ip -o addr')) return name === holder ? '2: eth0 inet 10.0.0.20/32' : ''
       if (name !== 'lb1') return
       if (query === `text ${haproxyConfig}`) return HEADER
-      if (query === 'output socket_client') return 'socat'
+      if (query === 'output has_socket_client') return 'socat'
       if (query.includes('haproxy_backends'))
         return spec.members.map(({ name }) => `${name} ${stateOf(name)}`).join('\n')
     },

@@ -5,8 +5,6 @@ import { sh } from '../../../../lib/steps/script.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
 
 const WITHOUT_APT = sh`command() { [ "$2" = dnf ]; }`
-/** A read has this descriptor for the error of `read_failed`. */
-const READ = sh`exec 5>&2 2>"$SESSION/read"`
 
 test('Debian needs a reboot for a kernel that is newer than the boot, or for reboot-required', async t => {
   const box = sandbox(t, { '/boot/': 'work', '/proc/stat': 'stat', '/run/reboot-required': 'required' })
@@ -36,15 +34,12 @@ for (const [name, dnf, code, printed] of [
   ['pending_upgrades', 'exit 1', 1, ''],
   ['unfinished_packages', 'exit 0', 0, ''],
   ['unfinished_packages', 'echo a-1 is a duplicate with a-2; exit 1', 0, 'a-1\n'],
-  ['unfinished_packages', 'echo Error: rpmdb open failed >&2; exit 1', 125, ''],
+  ['unfinished_packages', 'echo Error: rpmdb open failed >&2; exit 1', 1, ''],
 ] as const)
   test(`${name} with a dnf that does: ${dnf}`, async t => {
     const box = sandbox(t, { '/run/reboot-required': 'required' })
     box.stub('dnf', dnf)
-    assert.deepEqual(
-      [(await box.run([WITHOUT_APT, READ, sh`${name}`])).code, box.read('printed')],
-      [code, printed],
-    )
+    assert.deepEqual([(await box.run([WITHOUT_APT, sh`${name}`])).code, box.read('printed')], [code, printed])
   })
 
 test('a local user cannot imitate a Patroni primary', async t => {
@@ -77,7 +72,7 @@ test('unfinished and kept-back packages are listed, but not held or removed pack
   assert.equal(await printed('unfinished_packages'), 'e\nf\ng\nh\n')
   assert.equal(await printed('kept_back_packages'), 'linux\ngrub\n')
   box.stub('dpkg-query', 'exit 2')
-  assert.equal((await box.run([READ, sh`unfinished_packages`])).code, 125)
+  assert.equal((await box.run([sh`unfinished_packages`])).code, 2)
 })
 
 test('a process that has the lock of dpkg open for writing is a running package manager', async t => {

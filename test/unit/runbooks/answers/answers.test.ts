@@ -26,7 +26,7 @@ const OWN_PATHS = [
   /^unit etcd.service/,
   /^output (describe_process|readlink -f|find_etcd(_data|ctl)|manual_mounts|has_raft_snapshot|sed .*(TEXTFILES|DIRECTORY))/,
   // On the node of a client.
-  /^output (describe_programs|manifests_with_etcd|readlink -m|find -H)/,
+  /^output (describe_programs|manifests_with_etcd|readlink -m|ignore_missing find -H)/,
   /^text .*(\/patroni\/config\.yml|\/programs\.json)$/,
 ]
 
@@ -150,7 +150,8 @@ describe('What a host answers is data', () => {
   }
 
   test('the scenarios reach every read', needs('openssl'), () => {
-    const READ = /(?<!live\.)\boutput\(|\.\$[(`]|(?<!prompts\.)\btext\((?!')|\btext\('\/|map\(\w+\.text\)/
+    const READ =
+      /(?<!live\.)\b(output|tryOutput)\(|\b(host|member|node|machine|peer|from)\.test\(|\.\$[(`]|(?<!prompts\.)\btext\((?!')|\btext\('\/|map\(\w+\.text\)/
     const files = ['lib/resources', 'lib/steps', 'runbooks'].flatMap(folder => filesIn(folder, /\.ts$/))
     const reads = files
       .filter(file => !/\/inventory\/|host-promise/.test(file))

@@ -138,7 +138,8 @@ export const replayer = ({ w, run, folder, answers = {} }: Scenario) => {
         // For the hosts that the run connects later.
         cluster.facts.read = traced(cluster.facts.read)
         for (const host of hostsOf<Host>(cluster))
-          Object.assign(host, { $: traced(host.$), output: traced(host.output), text: traced(host.text) })
+          for (const read of ['$', 'output', 'test', 'tryOutput', 'text'] as const)
+            Object.assign(host, { [read]: traced(host[read]) })
       })
       const error = await play((host, query, answer) => {
         if (query !== 'clock' && !reads.has(keyOf(query))) reads.set(keyOf(query), { host, query, answer })

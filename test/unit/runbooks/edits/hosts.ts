@@ -74,7 +74,7 @@ export const outputOn = (m: Machine, script: string, { address }: HostSpec): str
     const own = [0, 1].map(at => `2: eth${at} inet 10.${at}.0.${address.split('.')[3]}/24`)
     return [...own, ...(virtualIp ? [`2: eth0 inet ${virtualIp}`] : [])].join('\n')
   }
-  if (script.startsWith('ip -o route')) return `${words.at(-1)} dev eth0 src ${address} uid 0`
+  if (script.startsWith('ip -o route')) return `${words[3]} dev eth0 src ${address} uid 0`
   if (script.includes('^TEXTFILES=')) return backupSetting(m, 'TEXTFILES')
   if (name === 'find_etcd_data')
     return [...m.files.keys()]

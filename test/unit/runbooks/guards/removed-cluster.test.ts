@@ -16,7 +16,8 @@ const UNTRUE = /existed before|demo was removed|will not start/
 
 /** The hosts have nothing that names the cluster demo. */
 const afterOtherCluster = (w = emptyHosts()) => {
-  for (const name of ALL) w.answers[`${name} output ls -d /var/lib/etcd/${name}.etcd.removed-`] = 'found'
+  for (const name of ALL)
+    w.answers[`${name} output ignore_missing ls -d /var/lib/etcd/${name}.etcd.removed-`] = 'found'
   return w
 }
 

@@ -164,7 +164,7 @@ export const STATES: Record<GuardName, State[]> = {
         loseData(w, ALL)
         for (const name of ALL) {
           removeFiles(w, name, paths.unitFile, paths.etcdDirectory)
-          w.answers[`${name} output ls -d ${dataOf(name)}.removed-`] = 'found'
+          w.answers[`${name} output ignore_missing ls -d ${dataOf(name)}.removed-`] = 'found'
           put(w.on(name), paths.backupDirectory(w.demo), ['0700'], { type: 'directory' })
         }
       },

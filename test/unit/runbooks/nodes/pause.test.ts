@@ -106,7 +106,7 @@ describe("Patroni's pause", () => {
     s.patroni.crash(s.on('pg1'))
     s.patroni.set('config', OPERATORS_PAUSE)
     s.w.failReads((_, script) => script.includes('upstream_of'))
-    assert.match((await s.fails(ACCESS)).text, /has not confirmed its pause on pg1/)
+    assert.match((await s.fails(ACCESS)).text, /Cannot read the state of pg1/)
     assert.doesNotMatch(s.actions().join(), /pg1 restart/)
   })
 

@@ -92,7 +92,7 @@ describe('A new cluster is made only where there is none', () => {
 
   test('renamed data on a member prevents a bootstrap', async () => {
     const w = await prepared()
-    w.answers['etcd2 output ls -d /var/lib/etcd/etcd2.etcd.before-'] = 'member'
+    w.answers['etcd2 output ignore_missing ls -d /var/lib/etcd/etcd2.etcd.before-'] = 'member'
     assert.match(await refusal(w), /renamed data on etcd2.*09-restore/s)
   })
 

@@ -17,7 +17,7 @@ import { restorable } from '../09-restore/restorable.ts'
 import { edited, lose, restarted, skipWaits, smaller, withEtcd } from './fixture.ts'
 
 // Records each `host.output` of a run up to its risky command. Then repeats the run, and fails one of these reads each time.
-// Reads of files and units always throw if they fail.
+// failed-reads/every-read.test.ts compares the end of whole runs.
 
 type Scenario = {
   w: Hosts
@@ -106,32 +106,12 @@ const SCENARIOS: Record<string, () => Promise<Scenario>> = {
 
 /** Reads whose failure cannot make the command less safe. Each pattern is for `SCENARIO: HOST: SCRIPT`. */
 const HARMLESS: [read: RegExp, reason: string][] = [
-  [/stat -fL/, 'The backups are read as usual.'],
-  [/etcdctl_error/, 'probe_commit also tests etcdctl.'],
-  [/upgrade.*has_raft_snapshot/, 'The member writes another raft snapshot.'],
-  [/upgrade.*for manifest in/s, 'The upgrade takes its own backup.'],
-  [/reboot.*systemd-detect-virt/, 'The root file system is checked too.'],
-  [/removal: etcd3: member_status/, 'The member stops only after its removal.'],
-  [/replacement: etcd2: (probe_commit|damaged_binaries)/, 'Only the other members must be healthy.'],
-  [/replacement.*readlink/, 'The rename waits until no process has the database open.'],
-  [/removal.*ip -o route/, 'It only adds names to a peer certificate.'],
-  [/removal.*probe_ports/, 'The member still counts as a voter, so it leaves last.'],
-  [/untruncated_log_size/, 'It only refines the estimate of the space for a join.'],
-  [/(removal|replacement).*(revoked\.crl|tls\.crt)/, 'It serves the revocation, not the stop.'],
-  [/chosen.*(probe_commit|query_endpoint|health_pages|last_etcd_errors)/, 'It serves only the diagnosis.'],
-  [/survivor.*: (readlink .proc|open_files|ip -o route)/, 'It only explains why a member does not serve.'],
-  [/backup is chosen.*member_status/, 'The other members have the cluster ID and the revision.'],
-  [/chosen_backup/, 'The latest backup is chosen again, and the question names it.'],
+  [/replacement: etcd2: probe_commit/, 'Only the other members must be healthy.'],
+  [/(removal|replacement).*revoked\.crl/, 'It serves the revocation, not the stop.'],
+  [/chosen.*probe_commit/, 'It serves only the diagnosis.'],
   [/chosen.*(--keys-only|auth_state)/, 'It only describes the cluster that is replaced.'],
-  [/client_keys/, 'The usual run also lacks this answer, and warns about Patroni.'],
-  [/survivor.*member_status/, 'probe_commit replaces it: see the test below.'],
-  [/survivor.*revoked\.crl/, 'The lists of the other members also show a machine that left.'],
   [/survivor.*log_header/, 'The member counts as a voter, which can only prevent the restore.'],
-  [/backup is chosen.*base64 .*revoked\.crl/, 'host.file reads the same file, and throws.'],
-  [/\|\| echo broken$/, 'The script answers each failure with "broken".'],
   [/(upgrade|removal).*\^DIRECTORY=/, 'It only checks the directory for later backups.'],
-  [/"cluster-id"/, 'Backups with any ID count, and the use of a backup has a warning.'],
-  [/: ls \S+\.db$/, 'The snapshot is copied again.'],
 ]
 
 class Reached extends Error {}
@@ -159,6 +139,12 @@ const observe = async ({ w, run, before, from = '' }: Scenario, failing?: string
     return event.event === 'warning' ? event.message : []
   })
   return { reads, signs: end instanceof Problem ? [...signs, end.message] : signs }
+}
+
+/** These reads get no answer from etcd, as if its ports were closed. The pattern is for `HOST SCRIPT`. */
+const silence = (w: Pick<Hosts, 'failReads' | 'forge'>, reads: RegExp) => {
+  w.failReads(() => false)
+  w.forge(({ name }, query, honest) => (reads.test(query.replace(/^output/, name)) ? undefined : honest))
 }
 
 describe('A check that cannot read does not pass', () => {
@@ -191,8 +177,10 @@ describe('A check that cannot read does not pass', () => {
     test(`a member that the quorum needs does not restart if the run cannot read ${title}`, async t => {
       const w = await started()
       w.crash('etcd3')
-      w.failReads(({ name }, script) => reads.test(`${name} ${script}`))
       skipWaits(t)
+      w.failReads(({ name }, script) => reads.test(`${name} ${script}`))
+      await assert.rejects(restartEtcd2(w), { exit: 1, message: /^Cannot read the state/ })
+      silence(w, reads)
       await assert.rejects(restartEtcd2(w), { exit: 5, message: /etcd3 is down/ })
       assert.deepEqual(w.log, [])
     })
@@ -245,7 +233,7 @@ describe('A check that cannot read does not pass', () => {
   test('a member that still commits is not a survivor, although its status cannot be read', async () => {
     const w = restorable()
     for (const name of ['etcd2', 'etcd3']) w.switchOff(name)
-    w.failReads((_, script) => script.startsWith('member_status'))
+    silence(w, /member_status/)
     await assert.rejects(w.restore(['--from-survivor', '--without', 'etcd2,etcd3']), {
       exit: 5,
       message: 'The cluster still has quorum',

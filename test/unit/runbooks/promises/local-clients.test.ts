@@ -28,7 +28,7 @@ const site = async (name: string, broken: Record<string, string> = { ActiveState
       if (query === `text ${BOOT_ID}`) return `${boots.lastIndexOf(host.name)}`
       if (/^output (local_clients|connected_programs)/.test(query)) return works(host.name) ? name : ''
       if (query === `unit ${name}`) return { ...RUNNING, ...(works(host.name) ? {} : broken) }
-      if (query === 'output has_stayed_up 9') return ''
+      if (query === 'output has_stayed_up 9 || exit 1') return ''
     },
   })
   w.log.length = 0

@@ -64,9 +64,9 @@ export async function fileInFlag(node: Host, { pod, process, flags }: Apiserver,
   if (!path || (await node.file(path))?.type !== 'file')
     return { obstacle: `its --${flag} does not name a file of the node by its full path` }
   const seen = await Promise.all(
-    [given!, path].map(one => node.output(sh`sees_directory ${process!.pid} ${dirname(one)}`)),
+    [given!, path].map(one => node.test(sh`sees_directory ${process!.pid} ${dirname(one)}`)),
   )
-  return seen.includes(undefined) ? { obstacle: `it does not mount the directory of ${path}` } : { path }
+  return seen.includes(false) ? { obstacle: `it does not mount the directory of ${path}` } : { path }
 }
 
 /** The words for `is_ready`. Without anonymous requests, the certificate for the kubelets can read /readyz. */

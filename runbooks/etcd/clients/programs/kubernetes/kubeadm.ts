@@ -75,7 +75,10 @@ async function readConfigMap(nodes: NodeState[]) {
     const request = await requestFrom(state.node)
     if (!request) continue
     unread = state
-    const answer = (await state.node.output(sh`kubernetes_api ${request} | head -c 1000000`)) ?? ''
+    const { text: answer, failure } = await state.node.tryOutput(
+      sh`kubernetes_api ${request} | head -c 1000000`,
+    )
+    if (failure) continue
     if (answer.endsWith('\n404')) return
     const { metadata, data } = attempt((): ConfigMap => JSON.parse(answer.replace(/\n200$/, ''))) ?? {}
     const [text, version] = [data?.ClusterConfiguration, metadata?.resourceVersion]

@@ -15,7 +15,7 @@ stop_program() { # NAME
 
 # A container can have other files at the same paths. With a single mounted file, it would not see the new file.
 sees_directory() { # PID DIRECTORY
-  [ "$(stat -Lc %d:%i "/proc/$1/root$2")" = "$(stat -Lc %d:%i "$2")" ]
+  seen=$(stat -Lc %d:%i "/proc/$1/root$2") && [ "$seen" = "$(stat -Lc %d:%i "$2")" ]
 }
 
 readyz_status() { # URL [CERTIFICATE KEY]: prints the HTTP status. It presents the certificate only after a refusal

@@ -90,7 +90,7 @@ async function atPlaces(node: Host, folder: ClientFolder, places: Places, apiser
 
 /** kubespray fails if /etc/kubernetes/pki exists before its first run. It installs kubeadm only during that run. */
 async function withoutApiserver(node: Host, folder: ClientFolder): Promise<Layout> {
-  const isEmpty = (await node.output(sh`has_kubernetes || read_failed has_kubernetes 1`)) === undefined
+  const isEmpty = !(await node.test('has_kubernetes'))
   const message = `${NAME} does not run on ${node.name}, as a unit, a static pod or below k0s`
   const [path] = folderPaths(node.cluster, [folder])
   const how = isEmpty
@@ -152,8 +152,7 @@ async function editedManifest(node: Host, folder: ClientFolder, pod: Pod): Promi
   return { ...file, how: `set --etcd-servers=${servers.join(',')}`, changesEndpoints: true }
 }
 
-const readyzStatus = (node: Host, readyz: string[]) =>
-  node.output(sh`command -v curl >/dev/null && readyz_status ${readyz}`)
+const readyzStatus = (node: Host, readyz: string[]) => node.output(sh`readyz_status ${readyz}`)
 
 /** A killed run can have stopped it. */
 async function untilStarted(node: Host) {
@@ -186,7 +185,6 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     filesInFlags(node, folder, apiserver),
     readyzStatus(node, readyz),
   ])
-  if (status === undefined) throw unknownLayout(`curl is not installed, so /readyz of ${NAME} cannot be read`)
   if (/^40[13]$/.test(status))
     throw unknownLayout(`${NAME} refuses to show /readyz, also to --kubelet-client-certificate`)
 

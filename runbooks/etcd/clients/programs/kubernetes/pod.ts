@@ -47,7 +47,7 @@ async function manifestDirectory(node: Host, kubelet?: { command: string[] }) {
 export async function findPod(node: Host): Promise<Pod | undefined> {
   const [kubelet] = await findPrograms(node, 'kubelet')
   const directory = await manifestDirectory(node, kubelet)
-  const paths = linesOf(await node.output(sh`manifests_with_etcd ${directory} || read_failed grep`))
+  const paths = linesOf(await node.output(sh`manifests_with_etcd ${directory}`))
   const files = await Promise.all(paths.slice(0, 20).map(path => readSettings(node, path, parseYaml)))
   const [manifest, ...others] = files.filter(({ values }) => containerIn(values))
   if (!manifest) return

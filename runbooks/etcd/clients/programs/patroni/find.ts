@@ -65,7 +65,7 @@ const merge = (base: Values, more: Values): Values => ({
 /** Patroni merges the YAML files of a directory, in the order of their names. */
 const readConfig = async (node: Host, config: string) => {
   const listed = await node.output(
-    sh`find -H ${config} -mindepth 1 -maxdepth 1 -name '*.yml' -o -mindepth 1 -maxdepth 1 -name '*.yaml'`,
+    sh`ignore_missing find -H ${config} -mindepth 1 -maxdepth 1 -name '*.yml' -o -mindepth 1 -maxdepth 1 -name '*.yaml'`,
   )
   const names = linesOf(listed).sort()
   if (names.length > 50) throw unknownLayout(`${config} has more than 50 files`)
@@ -155,17 +155,19 @@ export const readPostgres = async (node: Host, values: Values) => {
   const [data, config] = [data_dir, config_dir || data_dir].map(path => String(path).replace(/\/$/, ''))
   if (!isPath(data) || !isPath(config))
     throw unknownLayout('Patroni has no absolute path in postgresql.data_dir or config_dir')
-  const [pidFile, upstream, pause] = await Promise.all([
+  const [pidFile, hasDatabase, upstream, remembersPause] = await Promise.all([
     node.file(`${data}/postmaster.pid`),
+    node.test(sh`has_database ${data} ${config}`),
     node.output(sh`upstream_of ${data} ${config}`),
-    node.output(
+    node.test(
       sh`test -f ${`${data}/patroni.dynamic.json`} && grep -q '"pause": true' ${`${data}/patroni.dynamic.json`}`,
     ),
   ])
   return {
     runsPostgres: pidFile !== undefined,
-    hasUpstream: upstream !== '',
-    remembersPause: pause !== undefined,
+    // A node without a database becomes a replica.
+    hasUpstream: !hasDatabase || upstream !== '',
+    remembersPause,
     upstream,
     address: typeof connect_address === 'string' ? connect_address.replace(/:\d+$|[[\]]/g, '') : undefined,
   }

@@ -5,9 +5,9 @@
 refused_requests() { # SECONDS USER...: prints how many recent requests had no user, or a wrong password for one of these users
   since=$1
   shift
-  journalctl -q -u etcd --since "-${since}s" -n 2000 -o cat 2>/dev/null | grep -cF \
+  journalctl -q -u etcd --since "-${since}s" -n 2000 -o cat | grep -cF \
     -e '"msg":"cannot find a user for permission check","user-name":""' \
-    -e "$(printf '"msg":"invalid password","user-name":"%s"\n' "$@")" || :
+    -e "$(printf '"msg":"invalid password","user-name":"%s"\n' "$@")" || [ $? = 1 ]
 }
 
 # A client also chooses its values. So this stops after 15 seconds or 8 MB, and cuts each line at 200 kB.
@@ -23,8 +23,12 @@ patroni_values() { # PREFIXES ETCDCTL...: prints two lines of JSON for each line
   done | head -c 8000000
 }
 
-upstream_of() { # DATA_DIRECTORY CONFIG_DIRECTORY: prints the host that a replica streams from. Fails without a database
-  [ -f "$1/PG_VERSION" ] && [ -f "$2/postgresql.conf" ] || return
+has_database() { # DATA_DIRECTORY CONFIG_DIRECTORY
+  [ -f "$1/PG_VERSION" ] && [ -f "$2/postgresql.conf" ]
+}
+
+upstream_of() { # DATA_DIRECTORY CONFIG_DIRECTORY: prints the host that a replica streams from
+  has_database "$@" || return 0
   # A promoted node keeps its primary_conninfo until it restarts.
   [ -f "$1/standby.signal" ] || [ -f "$1/recovery.conf" ] || return 0
   for path in "$2/postgresql.conf" "$1/recovery.conf"; do

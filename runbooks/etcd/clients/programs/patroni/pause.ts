@@ -168,7 +168,7 @@ const markedPrefixes = async (cluster: Cluster): Promise<string[]> => {
   if (!member) return []
   const read = (namespace: string) =>
     member.output(sh`
-      keys=$(${member.etcdctl} get --prefix --keys-only ${namespace}) || read_failed 'etcdctl get'
+      keys=$(${member.etcdctl} get --prefix --keys-only ${namespace}) || exit
       printf '%s\\n' "$keys" | grep -ax ${`.\\{1,200\\}/${PAUSE_MARKER}`} | head -n ${MAX_COMMANDS}`)
   const keys = (await Promise.all(namespaces.map(read))).flatMap(output => linesOf(output))
   const prefixes = keys.map(key => key.slice(0, -PAUSE_MARKER.length))
@@ -190,7 +190,7 @@ const endOfLease = async (cluster: Cluster, prefix: string) => {
   const json = await member.output(
     sh`${member.etcdctl} lease timetolive ${BigInt(leader.lease).toString(16)} -w json`,
   )
-  const ttl = Number(attempt(() => JSON.parse(json ?? '').ttl))
+  const ttl = Number(attempt(() => JSON.parse(json).ttl))
   // etcd rounds down.
   return ttl >= 0 ? { earliest: before + ttl, latest: performance.now() / 1000 + ttl + 1 } : undefined
 }

@@ -4,8 +4,8 @@ import { patronictl, repeatInPause } from './commands.ts'
 import { canDemote, searchCluster } from './search.ts'
 
 /** A paused Patroni neither replaces a primary that reboots, nor starts it again. */
-export async function rebootRisk({ cluster, name, address, output }: Host) {
-  if ((await output('runs_patroni_primary || read_failed grep 1')) === undefined) return
+export async function rebootRisk({ cluster, name, address, test }: Host) {
+  if (!(await test('runs_patroni_primary'))) return
   const prefixes = (await searchCluster(cluster)).clusters
     .filter(({ nodes }) => nodes.some(node => node.role === 'primary' && node.address === address))
     .map(({ prefix }) => prefix)

@@ -94,7 +94,7 @@ export const findPatroni = async (member: Host): Promise<PatroniSearch> => {
   ])
   const asked = prefixes.slice(0, MAX_CLUSTERS)
   const printed = asked.length ? await member.output(sh`patroni_values ${asked.join('\n')} ${etcdctl}`) : ''
-  const answers = (printed ?? '').split('\n').map(valuesIn)
+  const answers = printed.split('\n').map(valuesIn)
   const clusters = asked.flatMap((prefix, at) => {
     const [configs, nodes] = answers.slice(2 * at)
     if (!configs || !nodes) return []

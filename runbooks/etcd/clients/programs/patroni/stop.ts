@@ -1,4 +1,5 @@
 import { notice, type Problem, refused, warning } from '../../../../../lib/errors/problem.ts'
+import { ifUnread } from '../../../../../lib/ssh/read-error.ts'
 import type { Host } from '../../../../../lib/steps/host.ts'
 import type { Run } from '../../../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../../../lib/util/text.ts'
@@ -57,7 +58,7 @@ export const outdatedPatroni = (state: ClusterState, clusters: Patroni[]): Probl
 /** The known reason why a stop fails a lease renewal of these outdated clusters, if any. */
 const whyOutdatedFails = async (member: Member, clusters: Patroni[]) => {
   const version = strictVersion(member.cluster)
-  if (version && (await isAuthEnabled(member)))
+  if (version && (await isAuthEnabled(member).catch(ifUnread(true))))
     return `etcd ${version} needs a valid token to renew a lease. The next member may reject the token, and this Patroni does not log in again`
   // etcd closes one listen address at a time, each within its ReqTimeout. Its gateway may depend on the first address.
   const seconds = 5 + 2 * electionTimeout(member)

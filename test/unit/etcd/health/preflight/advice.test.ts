@@ -39,7 +39,7 @@ const ADVICE: [string, Machine, RegExp][] = [
   ['another init', { texts: { '/proc/1/comm': 'openrc-init\n' } }, /boots with systemd/],
   ['riscv64', { prints: { 'uname -m': 'riscv64' } }, /amd64, arm64, ppc64le, s390x/],
   ['etcd in a container', { prints: docker }, /fail: another etcd.*docker-0a1b.scope/],
-  ['SELinux', { prints: { getenforce: 'Enforcing' } }, /restorecon -Rv \/opt\/etcd \/var\/lib\/etcd /],
+  ['SELinux', { prints: { selinux_mode: 'Enforcing' } }, /restorecon -Rv \/opt\/etcd \/var\/lib\/etcd /],
   ['a firewall', { prints: { probe_ports: '10.0.0.11/2380 filtered' } }, /ssh 10.0.0.11 nft list ruleset/],
   ['the year 1970', { clock: { offsetMs: -1.79e12, uncertaintyMs: 2 } }, /fail: its clock.*set-ntp true/],
 ]
@@ -56,7 +56,7 @@ for (const [fault, etcd2, expected] of ADVICE)
 
 test('preflight prints the commands for firewalld and SELinux, which are on by default on RHEL', async () => {
   const rhel = (value: string) => ({
-    prints: { 'firewall-cmd': 'running', getsebool: `Enforcing\nhaproxy_connect_any --> ${value}` },
+    prints: { 'firewall-cmd': 'running', getsebool: value === 'off' ? '' : undefined },
   })
   const etcd2 = { prints: { probe_ports: '10.0.0.11/2380 filtered\n10.0.0.21/2379 filtered' } }
   const found = await foundWith({ etcd1: rhel('off'), etcd2, lb1: rhel('off') })

@@ -57,10 +57,9 @@ test('a peer address that no route leads to is refused, naming both members', as
   )
 })
 
-test('routes are not checked without ip, on load balancers, or within a machine', async () => {
+test('routes are not checked on load balancers, or within a machine', async () => {
   const none = { 'route get': undefined }
-  const lost = { prints: { ...none, 'ip -o addr': undefined } }
-  assert.deepEqual(await brief({ etcd1: lost, lb1: { prints: none } }), [])
+  assert.deepEqual(await brief({ lb1: { prints: none } }), [])
   const shared = withMember(1, { machine: 'etcd1', hostname: 'etcd1' })
   const prints = { ...addresses('eth0 10.0.0.11', 'eth0 10.0.0.12').prints, 'route get 10.0.0.12': undefined }
   assert.deepEqual(await brief({ etcd1: { prints } }, shared), [])

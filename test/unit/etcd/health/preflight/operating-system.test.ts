@@ -36,13 +36,13 @@ test('another process 1, or a systemd before 239, is refused', async () => {
 })
 
 test('SELinux and an untested distribution are warnings on new members', async () => {
-  const given = { texts: system('alpine'), prints: { getenforce: 'Enforcing' } }
+  const given = { texts: system('alpine'), prints: { selinux_mode: 'Enforcing' } }
   assert.deepEqual(await on(given), [
     'etcd1 warn: alpine is not in the Debian or RHEL family',
     'etcd1 warn: SELinux is enforcing',
   ])
   assert.deepEqual(await on({ ...given, files: settled }), [])
-  assert.deepEqual(await on({ prints: { getenforce: 'Permissive' } }), [])
+  assert.deepEqual(await on({ prints: { selinux_mode: 'Permissive' } }), [])
 })
 
 test('an architecture without releases is refused, on members only', async () => {

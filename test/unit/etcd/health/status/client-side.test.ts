@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { unreachable } from '../../../../../lib/errors/problem.ts'
+import { type Problem, unreachable } from '../../../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../../../lib/resources/files.ts'
 import { inspect } from '../../../../../runbooks/etcd/cluster/state.ts'
 import { readCertificates } from '../../../../../runbooks/etcd/health/status/certificates.ts'
@@ -8,6 +8,7 @@ import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { readAsClient, readErrors } from '../../../../../runbooks/etcd/network/client-reads.ts'
 import { issue } from '../../../../../runbooks/etcd/pki/issue.ts'
 import { adviceText } from '../../../simulation/advice.ts'
+import { exitsWith } from '../../../simulation/fake-hosts.ts'
 import { answering } from '../../network/fixture.ts'
 import { authority, NOW as ISSUED, spec as leaf } from '../../pki/fixtures.ts'
 import {
@@ -253,13 +254,13 @@ test('without a load balancer that is set up, no read fails', async () => {
 })
 
 test('a read that times out, or that does not run, has an error', async () => {
-  const errorsWith = async (output?: string) =>
+  const errorsWith = async (output: string | Problem) =>
     readErrors((await answering({ 'etcd1 output read_through': output })).members[0]!, [
       'http://a',
       'http://b',
     ])
   assert.deepEqual(await errorsWith('http://b context deadline exceeded'), [undefined, 'timed out'])
-  assert.deepEqual(await errorsWith(), ['it did not run', 'it did not run'])
+  await assert.rejects(errorsWith(exitsWith(2, demo.members[0]!, 'output read_through')), /Cannot read/)
 })
 
 test('a load balancer that refuses the login is not called gone', async () => {

@@ -33,7 +33,7 @@ const CASES: [string, Hosts, string[]][] = [
     'a member crashes during the probe',
     {
       etcd1: gets('10.0.0.12/2380 refused'),
-      etcd2: { outputs: { 'ss -Hltnp ||': LISTENS.outputs['ss -Hltnp'] } },
+      etcd2: { outputs: { 'sport = :2380': '', ...LISTENS.outputs } },
     },
     [],
   ],
@@ -67,7 +67,12 @@ test('in preflight, a serving member probes only the new hosts, and firewalld ge
   const cluster = await fakeCluster(spec, host =>
     host.name === 'etcd4'
       ? query => (query.startsWith('unit') ? {} : undefined)
-      : answerer(host, { etcd1: blocked, lb1 }[host.name]),
+      : answerer(
+          host,
+          { etcd1: { outputs: { ...blocked.outputs, 'ip -o route': 'dev eth0 src 10.0.0.11' } }, lb1 }[
+            host.name
+          ],
+        ),
   )
   const problems = await allProblems(networkProblems((await inspect(cluster)).members[0]!))
   assert.deepEqual(
