@@ -264,10 +264,10 @@ async function removeMember(run: Run, entry: ListedMember, leaving: Host[]) {
   await change(`Remove ${nameOrId(entry)} from the cluster`, serving(before).slice(0, 1), async peer => {
     if (await votes(await inspect(cluster), entry)) await protectClients(run)
     const state = await inspect(cluster)
-    await recheck(cluster, async () => [
+    const isVoting = await votes(state, entry)
+    await recheck(cluster, () => [
       cannotRemove(state),
-      (await votes(state, entry)) &&
-        harmOfStop(run, host ? [host] : [], { purpose: 'removal', unlisted: [entry] }),
+      isVoting && harmOfStop(run, host ? [host] : [], { purpose: 'removal', unlisted: [entry] }),
     ])
     if (host && (await isEnabled(host, 'etcd.service')))
       await host.change`

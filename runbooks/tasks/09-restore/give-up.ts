@@ -54,7 +54,7 @@ async function rollBack(run: RestoreRun, marker: RestoreMarker) {
   await check(
     'Check that the restore can be given up',
     cannotGiveUp(members, marker),
-    (await inspectMembers(marked)).map(needsOperator),
+    inspectMembers(marked).then(all => all.map(needsOperator)),
   )
   await agree(
     `The restored cluster has acknowledged no write. The data from before the restore comes back on ${names(marked)}. Give up the restore?`,

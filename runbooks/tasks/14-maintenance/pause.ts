@@ -11,8 +11,9 @@ export async function neededByClients(
   member: Member,
   doing = `Not defragmenting ${member.name}`,
 ) {
+  const needsBackend = !options.allowDowntime && !(await isFull(member.cluster))
   return firstFailure(
     quorumWouldBeLost(member, options.allowDowntime, doing),
-    !options.allowDowntime && !(await isFull(member.cluster)) && lastBackend(member, doing),
+    needsBackend && lastBackend(member, doing),
   )
 }
