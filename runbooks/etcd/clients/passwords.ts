@@ -1,8 +1,10 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { failed, refused } from '../../../lib/errors/problem.ts'
+import { failed, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { sha256 } from '../../../lib/resources/files.ts'
+import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
 import { disableSudoLog } from '../../../lib/ssh/sudo.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { inParts } from '../../../lib/steps/parts.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
@@ -68,16 +70,27 @@ const proofOf = ({ user, key, store }: ClientFolder, password?: Secret): string 
   return createHmac('sha256', privateKey).update(`${user}\n`).update(bytesOf(password)).digest('hex')
 }
 
-/** A login is slow on purpose, so it is cached like a fact. The member remembers the `proof` of a login that works. */
-const loginError = (member: Host, user: string, password: Secret | string, proof?: string): Promise<string> =>
-  member.cluster.facts.derive(
-    `login ${member.name} ${user} ${sha256(bytesOf(password))}`,
-    async () => (await member.$`login_error ${user} ${upload(password)} ${proof ?? []}`).stdout,
-  )
+/** What the output of `login_error` shows. @throws Problem exit 1 for any other error, such as a timeout */
+const resultOf = (member: Host, user: string, error: string): 'accepted' | 'rejected' | 'no password' => {
+  // A user may lack the right to read the key of the test.
+  if (!error.trim() || error.includes('etcdserver: permission denied')) return 'accepted'
+  if (error.includes('no password user')) return 'no password'
+  if (error.includes('authentication failed')) return 'rejected'
+  throw failed(`Cannot test the password of ${asWord(user)} on ${member.name}`, {
+    kind: 'failed-read',
+    output: lastLinesOf(error, 1),
+    next: ['find the cause, then run the same command again:', runbookCommand('status')],
+  })
+}
 
-/** A user may lack the right to read the key of the test. */
-const accepts = async (member: Host, user: string, password?: Secret): Promise<boolean> =>
-  password !== undefined && /^\s*$|permission denied/.test(await loginError(member, user, password))
+/** A login is slow on purpose, so it is cached like a fact. The member remembers the `proof` of a login that works. */
+const accepts = async (member: Host, user: string, password?: Secret | string, proof?: string) =>
+  password !== undefined &&
+  member.cluster.facts.derive(`login ${member.name} ${user} ${sha256(bytesOf(password))}`, async () => {
+    const output = await member.$({ nothrow: true })`login_error ${user} ${upload(password)} ${proof ?? []}`
+    const error = output.ok ? output.stdout : `the test exited with code ${output.exitCode}`
+    return resultOf(member, user, error) === 'accepted'
+  })
 
 /** Whether etcd accepts the password of the folder. Ask only while authentication is on. */
 export const acceptsPassword = (member: Host, folder: ClientFolder, user = folder.user) =>
@@ -92,9 +105,15 @@ const filterByLogin = async <Item>(member: Host, items: Item[], test: (item: Ite
   return items.filter((_, at) => passes[at])
 }
 
-/** The users of the HTTP gateway whose password etcd rejects. None while authentication is off: etcd then checks no password. */
-export const withRejectedPassword = async (member: Host): Promise<Set<string>> => {
-  const folders = clientFolders(member.cluster).filter(({ access }) => usesGateway(access))
+/**
+ * The users of the HTTP gateway whose password etcd rejects. None while authentication is off: etcd then checks no password.
+ * @throws Problem exit 1 if a login has no result
+ */
+export const withRejectedPassword = async (
+  member: Host,
+  all = clientFolders(member.cluster),
+): Promise<Set<string>> => {
+  const folders = all.filter(({ access }) => usesGateway(access))
   if (!folders.length) return new Set()
   const { users, logins } = await readUsersAndRoles(member)
   const untested = folders.flatMap(folder => {
@@ -103,10 +122,10 @@ export const withRejectedPassword = async (member: Host): Promise<Set<string>> =
     const proof = proofOf(folder, password)
     return proof && logins.has(proof) ? [] : { user: folder.user, password, proof }
   })
-  const rejected = await filterByLogin(member, untested, async ({ user, password, proof }) =>
-    /authentication failed|no password user/.test(
-      await loginError(member, user, password ?? 'unknown', proof),
-    ),
+  const rejected = await filterByLogin(
+    member,
+    untested,
+    async ({ user, password, proof }) => !(await accepts(member, user, password ?? 'unknown', proof)),
   )
   return new Set(rejected.map(({ user }) => user))
 }
@@ -116,7 +135,7 @@ export const withPossiblePassword = (member: Host, users: string[]): Promise<str
   filterByLogin(
     member,
     users,
-    async user => !(await member.output(sh`login_error ${user}`))?.includes('no password user'),
+    async user => resultOf(member, user, await member.output(sh`login_error ${user}`)) !== 'no password',
   )
 
 /** etcd cannot show that a password is random. So an empty role with this name records it, also in each snapshot. */

@@ -1,10 +1,11 @@
-import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
+import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
+import { isFailedRead } from '../../../lib/ssh/read-error.ts'
 import type { Host } from '../../../lib/steps/host.ts'
+import { atVeryEnd } from '../../../lib/steps/last-step.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import {
   type ClientFolder,
-  clientFolders,
   hasNodes,
   passwordMarker,
   roleOf,
@@ -23,14 +24,20 @@ import { allUsers, type UserResource } from './user-resources.ts'
 
 // An etcd user has one password. So the nodes log in as a second user with the new password, until their own user has it too.
 
-export async function changePasswords(run: Run, member: Host, folders: ClientFolder[], asked: NewPasswords) {
-  const { urgent = [], usual = [] } = Object.groupBy(folders, one =>
+/** Takes the result of `updateUsers`. */
+export async function changePasswords(
+  run: Run,
+  member: Host,
+  { updated, later }: Record<'updated' | 'later', ClientFolder[]>,
+  asked: NewPasswords,
+) {
+  const { urgent = [], usual = [] } = Object.groupBy(later, one =>
     passwordMustEnd(one) ? 'urgent' : 'usual',
   )
   await throughSecondUsers(run, member, urgent, asked, true)
-  for (const one of clientFolders(run.cluster)) one.store.remove(passwordMarker(one))
+  for (const one of updated) one.store.remove(passwordMarker(one))
   await throughSecondUsers(run, member, usual, asked, false)
-  await deleteSecondUsers(run, member)
+  await deleteSecondUsers(run, member, updated)
 }
 
 async function throughSecondUsers(
@@ -84,12 +91,15 @@ const withSecondUser =
   }
 
 /** A second user stays while a running node may still log in with it. `all`: also then. */
-export async function deleteSecondUsers({ cluster, ensure }: Run, member: Host, all = false) {
+export async function deleteSecondUsers(run: Run, member: Host, clients: ClientFolder[], all = false) {
+  const { cluster, ensure } = run
   const { users } = await readUsersAndRoles(member)
-  const folders = clientFolders(cluster).filter(
+  const folders = clients.filter(
     ({ user }) => users.has(secondUser(user)) || member.wouldChange(`user ${secondUser(user)}`),
   )
   const nodes = all ? [] : await readNodes(cluster, folders.filter(hasNodes))
+  const unread = nodes.map(({ problem }) => problem).find(isFailedRead)
+  if (unread) atVeryEnd(run, () => stopIf(unread))
   const isUsed = async (folder: ClientFolder) =>
     !all &&
     usesGateway(folder.access) &&

@@ -15,7 +15,7 @@ export async function wouldGiveHostAUser(
   member: Host,
   maySwitch = true,
 ) {
-  const isOn = (await isAuthEnabled(member)) !== false
+  const isOn = await isAuthEnabled(member)
   if (!isOn && !maySwitch) return false
   const [admins, { users }, installed] = await Promise.all([
     adminUsers(member),

@@ -34,7 +34,7 @@ import { outdatedPki } from '../../etcd/pki/old-directory.ts'
 import { finishRestore } from './after-restore.ts'
 import { wouldGiveHostAUser } from './host-users.ts'
 import { describeClients, detectClients } from './lockout.ts'
-import { authUnknown, switchOn } from './switch-on.ts'
+import { switchOn } from './switch-on.ts'
 import { updateUsers } from './update-users.ts'
 
 // Users, roles and the switch of authentication are a part of etcd's data. So a restore replaces them.
@@ -131,7 +131,6 @@ async function updateAndSwitch(run: Run<string>, hadAuth?: boolean): Promise<Pro
   const [member] = serving(await inspect(cluster))
   if (!member) return obstacle(cluster, 'No member serves')
   const isOn = await isAuthEnabled(member)
-  if (isOn === undefined) throw authUnknown(member)
   if (!isOn && !wantsAuth(cluster) && !(hadAuth && cluster.authentication))
     return void (await finishRestore(run, member, false))
 

@@ -11,7 +11,6 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { listedFew } from '../../../lib/util/text.ts'
 import {
   type ClientFolder,
-  clientFolders,
   clientNames,
   describeFolders,
   hasNodes,
@@ -75,8 +74,8 @@ export async function retireNamedClients(
 }
 
 /** Call this when the old certificates and passwords have ended. --revoke then starts a new revocation. */
-export function finishRevocations({ cluster }: Run) {
-  for (const one of clientFolders(cluster)) cluster.store.remove(revocationMarker(one))
+export function finishRevocations(folders: ClientFolder[]) {
+  for (const one of folders) one.store.remove(revocationMarker(one))
 }
 
 function effects(folders: ClientFolder[], isUrgent: boolean) {

@@ -7,6 +7,7 @@ import {
   stopIf,
   unlessInterrupted,
 } from '../../../lib/errors/problem.ts'
+import { ifUnread } from '../../../lib/ssh/read-error.ts'
 import { asWord } from '../../../lib/steps/answers.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
@@ -111,14 +112,17 @@ export async function enableAuth(
     await recheck(cluster, notReady)
     const commands = [...(await recreateUsers(member, folders)), sh`etcdctl auth enable`]
     await inParts(cluster, ['made', 'changes'], commands, async part => member.change`${part}`)
-    await recheck(cluster, async () => !(await isAuthEnabled(member)) && authUnknown(member))
+    await recheck(
+      cluster,
+      async () => !(await isAuthEnabled(member).catch(ifUnread(false))) && notConfirmed(member),
+    )
   }
   await change('Switch authentication on', [member], enable, {
     notes: [{ host: member.name, what: 'authentication', how: 'switch on' }],
   })
 }
 
-export function authUnknown({ name }: Host) {
+function notConfirmed({ name }: Host) {
   return failed(`${name} does not confirm that authentication is on`, {
     state: 'the users exist, but every certificate may still have full access',
     next: ['find the cause, then run the same command again:', runbookCommand('status')],

@@ -1,4 +1,5 @@
 import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
+import { ifUnread } from '../../../lib/ssh/read-error.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { type ClientFolder, clientFolders, hasNodes, usesGateway } from '../../etcd/clients/access.ts'
@@ -17,6 +18,7 @@ import { discardPasswords, usersWithOldPassword } from './after-restore.ts'
 import { deleteSecondUsers } from './change-passwords.ts'
 import { passwordMustEnd } from './end-access.ts'
 import { harmOfLockout, needsPassword } from './lockout.ts'
+import { clientsWithKnownLogin } from './logins.ts'
 import { confirmLosses, lossesOf } from './losses.ts'
 import type { NewPasswords } from './new-passwords.ts'
 import { allUsers, deletedUsers, usersWithoutOwner } from './user-resources.ts'
@@ -28,9 +30,9 @@ export async function deleteUsers(run: Run<'revoke-unlisted'>, agreed: string[])
   const [member] = serving(await inspect(run.cluster))
   if (!member) return
   const unlisted = run.options.own.has('revoke-unlisted') ? await usersWithoutOwner(member) : []
-  if (!unlisted.length && !(await isAuthEnabled(member))) return
-  const users = await deletedUsers(member, unlisted.filter(fitsCommandLine))
   // A failed read must not delay the revocation. The update of the other users repeats the read.
+  if (!unlisted.length && !(await isAuthEnabled(member).catch(ifUnread(false)))) return
+  const users = await deletedUsers(member, unlisted.filter(fitsCommandLine))
   const losses = await lossesOf(member, users).catch(() => [])
   if (!losses.length) return
   await confirmLosses(run, losses, agreed)
@@ -53,21 +55,25 @@ type Update = {
   newPasswords?: NewPasswords
 }
 
-/** Returns the clients with nodes whose old password still works: see `changePasswords`. */
+/** Returns the `updated` clients, and those with nodes whose old password ends `later`: see `changePasswords`. */
 export async function updateUsers(
   run: Run<'clients-updated' | 'revoke-unlisted' | 'now'>,
   member: Host,
   { isRestored, agreed, newPasswords }: Update,
-): Promise<ClientFolder[]> {
+): Promise<{ updated: ClientFolder[]; later: ClientFolder[] }> {
   const { cluster, options, check, ensure, report } = run
   // While authentication is off, users and roles give no access.
-  const hasAuth = (await isAuthEnabled(member)) !== false
+  const hasAuth = await isAuthEnabled(member)
   const discards = hasAuth && (isRestored || options.own.has('revoke-unlisted'))
   const withOldPassword = discards ? await usersWithOldPassword(member, isRestored) : []
-  const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
-  if (withPassword.length || withOldPassword.length || clientFolders(cluster).some(formerPassword))
+  if (
+    withOldPassword.length ||
+    clientFolders(cluster).some(one => usesGateway(one.access) || formerPassword(one))
+  )
     await check('Check that sudo logs no password', passwordWouldBeLogged(member))
-  const rejected = isRestored ? undefined : await withRejectedPassword(member)
+  const updated = hasAuth && !isRestored ? await clientsWithKnownLogin(run, member) : clientFolders(cluster)
+  const withPassword = updated.filter(({ access }) => usesGateway(access))
+  const rejected = isRestored ? undefined : await withRejectedPassword(member, updated)
   const replaced = withPassword.filter(
     one => rejected?.has(one.user) || (hasAuth && newPasswords?.isFor(one)),
   )
@@ -84,13 +90,13 @@ export async function updateUsers(
   const byHand = replaced.filter(folder => !hasNodes(folder))
   if (!options.allowDowntime && !isUrgent) await stopIf(harmOfLockout(member, byHand))
 
-  const delivered = hasAuth && !isRestored && !isUrgent ? clientFolders(cluster).filter(hasNodes) : []
+  const delivered = hasAuth && !isRestored && !isUrgent ? updated.filter(hasNodes) : []
   const keepsFormer = await Promise.all(delivered.map(one => acceptsFormerPassword(member, one)))
   const later = delivered.filter(({ user }, at) => replaced.some(one => one.user === user) || keepsFormer[at])
   const immediate = withPassword.filter(
     one => newPasswords?.isFor(one) && !later.some(({ user }) => user === one.user),
   )
-  const users = (host: Host) => allUsers(host, undefined, later)
+  const users = (host: Host) => allUsers(host, updated, later)
   const losses = [
     ...(hasAuth ? await lossesOf(member, await users(member)) : []),
     ...(hasAuth ? immediate : []).map(folder => ({
@@ -118,9 +124,9 @@ export async function updateUsers(
   )
   if (!options.dryRun) await report(byHand.map(folder => needsPassword(cluster, folder)))
   await discardPasswords(run, member, withOldPassword)
-  if (isRestored || isUrgent) await deleteSecondUsers(run, member, true)
+  if (isRestored || isUrgent) await deleteSecondUsers(run, member, updated, true)
   if (losses.length) await endWatches(run)
-  return later
+  return { updated, later }
 }
 
 /** An edit of the file leaves no trace. So the advice to keep the current password comes last, and has a condition. */

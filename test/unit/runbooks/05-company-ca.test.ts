@@ -33,7 +33,7 @@ describe("a company's intermediate CA", needs('openssl'), () => {
 
   /** A cluster after `etcdctl auth disable`. */
   const open = async (clients?: typeof TEAMS) => {
-    const { etcd, hooks } = simulatedUsers(() => '')
+    const { etcd, hooks } = simulatedUsers()
     const w = emptyHosts([], hooks)
     useCompanyCa(w)
     w.demo.access = clients
@@ -80,7 +80,7 @@ describe("a company's intermediate CA", needs('openssl'), () => {
   )
 
   test('a running cluster gets the root only after authentication is on', slowTest(), async () => {
-    const w = emptyHosts([], simulatedUsers(() => '').hooks)
+    const w = emptyHosts([], simulatedUsers().hooks)
     w.demo.access = TEAMS
     await w.run(all, [], { ...w.demo, authentication: false })
     const own = w.on('etcd1').files.get(clientCaFile)!.text!

@@ -30,7 +30,7 @@ const slowNetwork = () => {
 }
 
 const { trips, network } = slowNetwork()
-const w = emptyHosts([], { ...simulatedUsers(() => '').hooks, network })
+const w = emptyHosts([], { ...simulatedUsers().hooks, network })
 const onMembers = (request: string) => w.demo.members.map(({ name }) => `${request} ${name}`)
 
 test('a new cluster stays within its round trips', async () => {

@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { directory as folder } from '../../../../lib/resources/directories.ts'
 import { simpleCommands } from '../../../../lib/ssh/commands.ts'
-import { attempt } from '../../../../lib/util/functions.ts'
 import { memberSettings } from '../../../../runbooks/04-cluster.ts'
 import { revokedFile, sslDirectory, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
@@ -16,13 +15,10 @@ import { patroniAnswer } from './patroni-keys.ts'
 
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
-/** etcd's users and roles, and the `hooks` that add them to a simulation. `passwordOf` reads a client's folder. */
-export const simulatedUsers = (passwordOf: (client: string) => string) => {
+/** etcd's users and roles, and the `hooks` that add them to a simulation. */
+export const simulatedUsers = () => {
   const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
   const passwords = new Map<string, string>()
-  /** Without a password in the folder, a run can only try the former password. */
-  const sent = (client: string) =>
-    attempt(() => passwordOf(client.replace('+next', ''))) ?? passwords.get(client)
   const scan = { keys: {} as Record<string, unknown>, timesOut: false }
   const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
     'user delete': name => [etcd.users.delete(name), passwords.delete(name)],
@@ -62,12 +58,9 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
       },
     },
     output: (_, script) => {
-      const [, login] = /^login_error (\S+)/.exec(script) ?? []
+      const [, login, sent = 'wrong'] = /^login_error (\S+)(?: (\S+))?/.exec(script) ?? []
       if (login && etcd.on && etcd.users.has(login) && !passwords.has(login)) return 'no password user'
-      if (login)
-        return etcd.on && (!passwords.has(login) || passwords.get(login) !== sent(login))
-          ? 'authentication failed'
-          : ''
+      if (login) return etcd.on && passwords.get(login) !== `${sent}\n` ? 'authentication failed' : ''
       if (script.startsWith('auth_state')) return etcd.on ? 'on' : 'off'
       if (script.startsWith('client_keys'))
         return [...Object.keys(scan.keys), scan.timesOut ? 'incomplete' : 'complete'].join('\n')
@@ -99,7 +92,7 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
 
 /** A simulated TLS cluster with users and roles. */
 export const site = async (more: More & { isSingle?: boolean } = {}) => {
-  const { etcd, passwords, scan, hooks } = simulatedUsers(client => fileOf(client, 'password'))
+  const { etcd, passwords, scan, hooks } = simulatedUsers()
   const { w, demo } = emptyCluster({ ...more, ...hooks })
   demo.access = TEAMS
   const { directory } = demo.pki

@@ -20,7 +20,7 @@ import { simulatedUsers, TEAMS } from '../clients/site.ts'
 const PAIRS = (['server', 'peer', 'client'] as const).map(name => pair(name).certificate)
 
 const site = async () => {
-  const { etcd, hooks } = simulatedUsers(() => '')
+  const { etcd, hooks } = simulatedUsers()
   const w = await secured([], hooks)
   w.asked.length = 0
   return { w, etcd }
@@ -103,7 +103,7 @@ test(
 )
 
 test('a removed load balancer is reported, but a renamed one is not', slowTest(), async () => {
-  const { hooks } = simulatedUsers(() => '')
+  const { hooks } = simulatedUsers()
   const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }'], hooks)
   await w.run(all)
   w.demo.loadBalancers = [{ ...w.demo.loadBalancers[0]!, name: 'front' }]
@@ -153,11 +153,13 @@ test(
 test('users or a pki/ that cannot be read do not count as fine', slowTest(), async () => {
   const { w, etcd } = await site()
   etcd.on = true
-  w.failReads((_, script) => script.startsWith('users_and_roles'))
+  w.forge((_, query, honest) =>
+    query.includes('users_and_roles') ? 'Error: context deadline exceeded' : honest,
+  )
   assert.match(await found(w), /^warn .*Cannot list the users/)
   await assert.rejects(w.run(all, ['--dry-run']), { exit: 5, message: /^Cannot list the users/ })
 
-  w.failReads(() => false)
+  w.forge(undefined)
   rmSync(w.demo.pki.directory, { recursive: true })
   writeFileSync(w.demo.pki.directory, '')
   assert.match(await found(w), /^warn .*Cannot read .*pki/)

@@ -25,7 +25,7 @@ export const withClients = async (
   const directory = temporaryFolder()
   const passwordOf = (client: string) =>
     readFileSync(join(directory, 'pki/access', client, 'password'), 'utf8')
-  const users = simulatedUsers(passwordOf)
+  const users = simulatedUsers()
   const { etcd, hooks } = users
   etcd.on = true
   const deleted: string[] = []

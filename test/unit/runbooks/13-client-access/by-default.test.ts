@@ -19,7 +19,7 @@ const WEB = { write: ['/web/'], read: [], all: false, httpGateway: true }
 
 const empty = () => {
   const inFolder = (client: string, name: string) => join(w.demo.pki.directory, 'access', client, name)
-  const users = simulatedUsers(client => readFileSync(inFolder(client, 'password'), 'utf8'))
+  const users = simulatedUsers()
   const w = emptyHosts([], users.hooks)
   return { ...w, ...users, inFolder }
 }

@@ -29,9 +29,7 @@ const clients = (prefix: string, length: number) =>
   )
 
 const newCluster = async () => {
-  const { etcd, hooks } = simulatedUsers(client =>
-    fs.readFileSync(`${w.demo.pki.directory}/access/${client}/password`, 'utf8'),
-  )
+  const { etcd, hooks } = simulatedUsers()
   const w: Secured = emptyHosts([], hooks)
   await w.run(all)
   return { w, etcd }
@@ -144,10 +142,12 @@ test('a remembered login counts only for the password and the key of the folder'
     const output = `users {"users":["new-0"]}\nlogin ${remembered}\ncomplete`
     const sent: string[] = []
     await w.run(({ members: [member] }) => {
-      const $ = async (_: unknown, ...words: unknown[]) => {
-        sent.push(String(words.at(-1)))
-        return { stdout: '' }
-      }
+      const $ =
+        () =>
+        async (_: unknown, ...words: unknown[]) => {
+          sent.push(String(words.at(-1)))
+          return { ok: true, stdout: '' }
+        }
       return withRejectedPassword({ ...member!, output: async () => output, $: $ as never })
     })
     return sent

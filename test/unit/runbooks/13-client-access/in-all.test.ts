@@ -16,7 +16,7 @@ import { emptyHosts, restarted, type Secured } from '../promises/fixture.ts'
 
 /** An existing cluster without authentication, whose inventory now lists clients. */
 const listing = async () => {
-  const { etcd, hooks } = simulatedUsers(() => '')
+  const { etcd, hooks } = simulatedUsers()
   const w = emptyHosts([], hooks)
   await w.run(all, [], { ...w.demo, authentication: false })
   w.demo.access = TEAMS

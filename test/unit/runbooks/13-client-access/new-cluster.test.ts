@@ -10,7 +10,7 @@ import { emptyHosts } from '../promises/fixture.ts'
 
 /** A cluster with clients and authentication that has lost all its data. */
 const lost = async () => {
-  const { etcd, hooks } = simulatedUsers(() => '')
+  const { etcd, hooks } = simulatedUsers()
   const w = emptyHosts([], hooks)
   w.demo.access = TEAMS
   await w.run(all)

@@ -21,7 +21,7 @@ const serialOf = (pem: string) => inspectCertificate(pem)!.serial
 const serialsOf = (...pems: string[]) => pems.map(serialOf).sort()
 
 const site = async () => {
-  const { etcd, passwords, hooks } = simulatedUsers(() => '')
+  const { etcd, passwords, hooks } = simulatedUsers()
   const w = await secured([], hooks)
   w.demo.access = TEAMS
   await w.run(access)

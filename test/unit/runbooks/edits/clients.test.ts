@@ -12,7 +12,7 @@ import { emptyHosts, withEtcd } from '../promises/fixture.ts'
 import { clusterWith } from './fixture.ts'
 
 const withClients = async (...lines: string[]) => {
-  const w = emptyHosts(lines, simulatedUsers(() => '').hooks)
+  const w = emptyHosts(lines, simulatedUsers().hooks)
   await w.run(all)
   w.demo.access = TEAMS
   await w.run(access)
@@ -54,7 +54,7 @@ test('a revocation closes the connections to the port in use, while another port
 })
 
 test('a run that writes the address of a load balancer without HAProxy into client folders warns', async () => {
-  const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }'], simulatedUsers(() => '').hooks)
+  const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }'], simulatedUsers().hooks)
   await w.run(all, [], { ...w.demo, loadBalancers: [] })
   w.demo.access = TEAMS
   for (const runbook of [access, pki, all]) {

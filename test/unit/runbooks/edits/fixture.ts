@@ -76,9 +76,7 @@ const inventoryIn = (folder: string, ...layers: Settings[]) => {
 const setUp = memoize(async (given: string) => {
   const folder = localFiles()
   const inventory = (edit: Settings = {}) => inventoryIn(folder, JSON.parse(given), edit)
-  const { etcd, hooks } = simulatedUsers(name =>
-    readFileSync(join(folder, 'pki/demo/access', name, 'password'), 'utf8'),
-  )
+  const { etcd, hooks } = simulatedUsers()
   const { etcdctl, ...others } = hooks.functions!
   const ofUsers = ['user', 'role', 'auth'].map(kind => [`etcdctl ${kind}`, etcdctl])
   const w: ReturnType<typeof simulateServices> = simulateServices(

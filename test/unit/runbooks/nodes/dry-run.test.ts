@@ -74,6 +74,11 @@ describe('The later steps of a dry run see its changes of pki/', () => {
     },
   )
 
+  test('with --new-password, it shows the way through the second users', slowTest(), async () => {
+    const planned = await dryRun(await siteAt(), `${ACCESS} --new-password pg`)
+    assert.match(planned.join(), /Create second users.*Replace the old passwords.*Delete the second users/)
+  })
+
   test(
     'after the fetch of a missing pki/, it shows neither a new CA nor a new copy',
     slowTest(),

@@ -1,4 +1,4 @@
-import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import all from '../../../../runbooks/all.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
@@ -22,9 +22,7 @@ export const reread = (demo: ClusterSpec, pki: Partial<ClusterSpec['pki']> = {})
 
 /** The state after the adoption of kubespray's cluster: one CA, and the first member's certificate as admin.pem. */
 export const adopted = async (lines: string[] = []) => {
-  const users = simulatedUsers(name =>
-    readFileSync(join(w.demo.pki.directory, 'access', name, 'password'), 'utf8'),
-  )
+  const users = simulatedUsers()
   const w = emptyHosts(lines, users.hooks)
   const { demo } = w
   const ca = await authority('ecdsa-p256', daysAgo(1000))

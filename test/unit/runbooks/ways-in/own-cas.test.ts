@@ -125,7 +125,7 @@ test(
 )
 
 test('a lost client CA is replaced together with a peer CA that has its key', slowTest(), async () => {
-  const w = await secured([], simulatedUsers(() => '').hooks)
+  const w = await secured([], simulatedUsers().hooks)
   w.demo.access = { app: APP }
   await w.run(access)
   const old = local(w, 'client-ca.crt')
