@@ -1,6 +1,10 @@
+import { failed } from '../../../lib/errors/problem.ts'
 import { file, HEADER, noFile } from '../../../lib/resources/files.ts'
-import { except, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { asValue } from '../../../lib/ssh/read-error.ts'
+import { compare } from '../../../lib/steps/ensure.ts'
+import { except, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { names } from '../../../lib/util/text.ts'
 import { backUpPki } from '../backup/restic/pki.ts'
 import { leftOutMembers } from '../cluster/left-out.ts'
 import { inspect } from '../cluster/state.ts'
@@ -40,11 +44,18 @@ export async function markOpenWatches(run: Run, member: Host) {
   await writeMarkers(run, hosts, except(members, await leftOutMembers(run.cluster)))
 }
 
-/** Adds these serial numbers to the CRL of each member. Closes the connections that are older than the CRL or a loss of rights. */
+/**
+ * Adds these serial numbers to the CRL of each member. Closes the connections that are older than the CRL or a loss of rights.
+ * @throws Problem exit 1 after the other members, if a member cannot be read
+ */
 export async function revoke(run: Run, title: string, serials: string[]) {
-  const members = reachable(run.members)
+  const all = reachable(run.members)
   const due = await withOpenWatches(run.cluster)
-  if (due.length) await writeMarkers(run, members, due)
+  if (due.length) await writeMarkers(run, all, due)
+  const failures = await onAll(all, member =>
+    compare(member, revokeSerials(serials)).then(() => undefined, asValue),
+  )
+  const members = all.filter((_, at) => !failures[at])
   await run.ensure(title, members, () => revokeSerials(serials))
   await run.rolling(
     'Restart the members that cannot close connections',
@@ -52,6 +63,9 @@ export async function revoke(run: Run, title: string, serials: string[]) {
     () => [restartIfStillConnected],
     etcdService(run, { revokes: true }),
   )
+  const failure = failures.find(Boolean)
+  const state = `the revocation has reached each member except ${names(except(all, members))}`
+  if (failure) throw failed(failure.message, { ...failure.details, state })
 }
 
 /** Closes the connections of the members that `markOpenWatches` has marked. */

@@ -1,0 +1,92 @@
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { ACCESS, type Site, siteAt } from '../nodes/fixture.ts'
+import { CERTIFICATE, isRevokedOn, lockedOut, PG_CERTIFICATE } from '../nodes/logins.ts'
+
+// A failed read leaves only its own part of a revocation undone, and the next run finishes that part.
+
+const WEB = { 'access.web': { write: '/web/', httpGateway: true } }
+const TIMEOUT = 'Error: context deadline exceeded'
+
+const timeOut = ({ w }: Site, script: RegExp) =>
+  w.forge((_, query, honest) => (script.test(query) ? TIMEOUT : honest))
+const revokedOn = (s: Site, pem?: string) =>
+  ['10.0.0.11', '10.0.0.12', '10.0.0.13'].map(address => isRevokedOn(s.w.machines.get(`${address}:22`)!, pem))
+
+describe('A login that times out', () => {
+  const withWeb = async () => {
+    const s = await siteAt()
+    await s.run(ACCESS, WEB)
+    timeOut(s, /login_error web/)
+    return { s, old: new Map(s.users.passwords) }
+  }
+
+  test('fails the revocation of its client, and a plain run then ends the password', async () => {
+    const { s, old } = await withWeb()
+    const { exit, text } = await s.fails(`${ACCESS} --revoke web`, WEB)
+    assert.equal(exit, 1)
+    assert.match(
+      text,
+      /^Cannot test the password of web on etcd1\nweb got no .* an old password can still work/,
+    )
+    assert.equal(s.users.passwords.get('web'), old.get('web'))
+
+    timeOut(s, /^$/)
+    await s.run(ACCESS, WEB)
+    assert.notEqual(s.users.passwords.get('web'), old.get('web'))
+    assert.equal(s.users.passwords.get('web'), s.inFolder('web', 'password'))
+  })
+
+  test('does not stop the revocation of another client', async () => {
+    const { s, old } = await withWeb()
+    const certificate = s.textOn('pg1', PG_CERTIFICATE)
+    assert.match((await s.fails(`${ACCESS} --revoke pg`, WEB)).text, /^Cannot test the password of web/)
+    assert.deepEqual([revokedOn(s, certificate), lockedOut(s)], [[true, true, true], []])
+    assert.notEqual(s.users.passwords.get('pg'), old.get('pg'))
+    assert.equal(s.users.passwords.get('web'), old.get('web'))
+  })
+})
+
+describe('A revocation with --now', () => {
+  const revoking = async () => {
+    const s = await siteAt()
+    const certificate = s.textOn('app1', CERTIFICATE)
+    return {
+      s,
+      revoked: () => revokedOn(s, certificate),
+      fails: () => s.fails(`${ACCESS} --revoke billing --now`),
+    }
+  }
+
+  test('reaches the other members if the CRL of one member cannot be read', async () => {
+    const { s, revoked, fails } = await revoking()
+    s.w.failReads(({ name }, script) => name === 'etcd2' && script.includes('revoked.crl'))
+    assert.match((await fails()).text, /has reached each member except etcd2/)
+    assert.deepEqual(revoked(), [true, false, true])
+
+    s.w.failReads(() => false)
+    await s.run(ACCESS)
+    assert.deepEqual([revoked(), lockedOut(s)], [[true, true, true], []])
+  })
+
+  test('reaches all members while etcd answers no question about its users', async () => {
+    const { s, revoked, fails } = await revoking()
+    timeOut(s, /auth_state|users_and_roles|login_error/)
+    await fails()
+    assert.deepEqual(revoked(), [true, true, true])
+  })
+
+  test('reaches the member that is left without quorum', async () => {
+    const { s, revoked } = await revoking()
+    for (const address of ['10.0.0.12', '10.0.0.13']) s.switchOff(address)
+    await s.fails(`${ACCESS} --revoke billing --now --limit etcd1`)
+    assert.deepEqual(revoked(), [true, false, false])
+  })
+
+  test('reaches the other node if one node cannot be read', async () => {
+    const { s, revoked, fails } = await revoking()
+    s.w.failReads(({ name }) => name === '10.0.0.41')
+    assert.match((await fails()).text, /Cannot read the state of app1/)
+    assert.deepEqual([revoked(), lockedOut(s)], [[true, true, true], ['app1']])
+  })
+})
