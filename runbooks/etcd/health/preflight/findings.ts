@@ -8,7 +8,7 @@ import { clockSkew } from './clock.ts'
 import { diskProblems, fsyncProblem } from './disks.ts'
 import { existingEtcdProblems } from './existing-etcd.ts'
 import { downloadProblem, networkProblems } from './network.ts'
-import { systemProblems } from './operating-system.ts'
+import { missingTools, systemProblems } from './operating-system.ts'
 import { oldPackages } from './packages.ts'
 import { serviceProblems } from './services.ts'
 import { sudoLogProblem } from './sudo-log.ts'
@@ -64,6 +64,12 @@ export const notices = (findings: HostProblem[]): Problem[] =>
   merged(findings.filter(({ problem }) => problem.level === 'info')).map(({ sentence, next }) =>
     notice(sentence, { next }),
   )
+
+/** Without a tool, the first read that needs it fails. This refusal names all missing tools, and their packages. */
+export const refusalForMissingTools = async (hosts: Host[]): Promise<Problem | undefined> => {
+  const found = await onAll(hosts, async host => ({ host: host.name, problem: await missingTools(host) }))
+  return refusal(found.flatMap(({ host, problem }) => (problem ? { host, problem } : [])))
+}
 
 /** One error (exit 5) with all failures, so the operator can fix them together. */
 export const refusal = (findings: HostProblem[]): Problem | undefined => {
