@@ -13,8 +13,11 @@ const sampledFiles = (): string[] =>
     .filter(file => /\/kill\.ts'$/m.test(readFileSync(`${ROOT}${FOLDER}/${file}`, 'utf8')))
     .sort()
 
-/** This file takes more than an hour. Each shard is a case, so that --resume does not repeat the whole file. */
-const SHARDS: Record<string, number> = { 'runbooks/answers/answers.test.ts': 12 }
+/** These files take very long. Each shard is a case, so that --resume does not repeat the whole file. */
+const SHARDS: Record<string, number> = {
+  'runbooks/answers/answers.test.ts': 12,
+  'runbooks/failed-reads/every-read.test.ts': 4,
+}
 
 const runInFull = async (file: string, shard: string): Promise<Outcome> => {
   const env = { ...process.env, KILL_AT: 'all', COUNT_KILLS: '1', SHARD: shard }

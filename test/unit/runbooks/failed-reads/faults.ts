@@ -27,7 +27,7 @@ const STUBS: Record<string, string> = {
   ),
   etcdctl: 'echo "Error: context deadline exceeded" >&2; exit 1',
   systemctl: 'echo "Failed to get properties: Connection timed out" >&2; exit 1',
-  curl: 'echo "curl: (28) Operation timed out" >&2; exit 28',
+  curl: '[ "$1" != --version ] || { echo gopher && exit; }; echo "curl: (28) Operation timed out" >&2; exit 28',
 }
 /** Logs the program that it would run. */
 const TIMEOUT = `for word; do case $word in -* | KILL | [0-9]*) ;; *) break ;; esac; done
