@@ -20,7 +20,7 @@ import {
 } from '../clients/users.ts'
 import { type ClusterState, inspect, serving } from '../cluster/state.ts'
 import { revokedFile } from '../inventory/paths.ts'
-import { localRecord } from '../pki/local-record.ts'
+import { localRecord, unreadableRevocation } from '../pki/local-record.ts'
 import { restartIfStillConnected, withOpenWatches } from '../pki/revocation.ts'
 import { openToCompany } from './company-root.ts'
 import { isRevocable, type UnownedCertificate, unownedCertificates } from './unowned-certificates.ts'
@@ -232,6 +232,7 @@ const openWatches = async (cluster: Cluster) => {
 const unreadableRecord = (cluster: Cluster) => {
   try {
     localRecord(cluster)
+    return unreadableRevocation(cluster)
   } catch (error) {
     return warning(
       `Cannot read ${cluster.pki.directory}, so only the certificates that the members have recorded are checked`,

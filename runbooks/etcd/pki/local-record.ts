@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
-import { failed } from '../../../lib/errors/problem.ts'
+import { failed, type Problem, runbookCommand } from '../../../lib/errors/problem.ts'
 import { keepSessionsAlive } from '../../../lib/ssh/heartbeat.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
@@ -134,6 +134,22 @@ const readCertificates = (cluster: WithPki, only: string) => {
       const facts = certificateIn(attempt(() => store.read(`${directory}/${path}`).toString('latin1')) ?? '')
       return facts && !facts.isCa ? [{ path, isRevoked: path.startsWith(`${REVOKED}/`), ...facts }] : []
     })
+}
+
+/** `clientCertificates` skips such a file, so that it stops no repair and no other revocation. */
+export const unreadableRevocation = (cluster: WithPki): Problem | undefined => {
+  const store = storeOf(cluster)
+  const directory = join(cluster.pki.directory, REVOKED)
+  const files =
+    store.exists(directory) && store.stat(directory)?.isDirectory ? store.filesBelow(directory) : []
+  const file = files.find(
+    ({ name }) => !name.endsWith('.key') && !attempt(() => store.read(join(directory, name))),
+  )
+  if (!file) return
+  return failed(`${join(directory, file.name)} cannot be read, so its certificate is not revoked`, {
+    kind: 'credentials-unknown',
+    next: ['correct its owner or its mode. Then:', runbookCommand('13-client-access')],
+  })
 }
 
 /** The client certificates from these CAs that are neither revoked nor expired. */

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { mkdirSync, symlinkSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { ACCESS, type Site, siteAt } from '../nodes/fixture.ts'
 import { CERTIFICATE, isRevokedOn, lockedOut, PG_CERTIFICATE } from '../nodes/logins.ts'
@@ -89,4 +90,21 @@ describe('A revocation with --now', () => {
     assert.match((await fails()).text, /Cannot read the state of app1/)
     assert.deepEqual([revoked(), lockedOut(s)], [[true, true, true], ['app1']])
   })
+})
+
+test('a file in revoked/ that cannot be read stops no other revocation, but fails the run. status reports it', async () => {
+  const s = await siteAt()
+  mkdirSync(s.local('revoked'), { recursive: true })
+  // Root can read a file with any mode, but not this one.
+  symlinkSync('/proc/self/mem', s.local('revoked/leaked.crt'))
+  const certificate = s.textOn('app1', CERTIFICATE)
+  s.revoke('billing')
+  for (const command of [ACCESS, 'all'])
+    assert.match(
+      (await s.fails(command)).text,
+      /revoked\/leaked\.crt cannot be read, so its certificate is not revoked/,
+    )
+  assert.deepEqual(revokedOn(s, certificate), [true, true, true])
+  await s.run('status').catch(error => assert.equal(error.exit, 1))
+  assert.match(JSON.stringify(s.w.events), /leaked\.crt cannot be read/)
 })
