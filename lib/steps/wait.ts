@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { allProblems, Problem, type Problems, stopIf } from '../errors/problem.ts'
-import { isFailedRead } from '../ssh/read-error.ts'
+import { asValue } from '../ssh/read-error.ts'
 import type { Cluster } from './host.ts'
 
 /**
@@ -13,15 +13,17 @@ export const waitFor = async (cluster: Cluster, check: () => Problems, seconds =
   const deadline = Date.now() + seconds * 1000
   let shown: string | undefined
   for (;;) {
+    let unread: Problem | undefined
     const problems = await allProblems(check()).catch(error => {
-      if (isFailedRead(error) && Date.now() < deadline) return [error]
-      throw error
+      unread = asValue(error)
+      return [unread]
     })
     const failure = problems.find(({ level }) => level === 'fail')
     if (!failure) return problems
 
     const { exit, message, kind, details } = failure
-    if (Date.now() >= deadline && !isFailedRead(failure)) {
+    if (Date.now() >= deadline) {
+      if (unread) throw unread
       const because = [details.because, `the wait timed out after ${seconds} s`].filter(Boolean).join('; ')
       return problems.with(
         problems.indexOf(failure),

@@ -45,4 +45,6 @@ test('a wait repeats a failed read, and throws it only at its end', async () => 
   failures = Number.POSITIVE_INFINITY
   connected.facts.clear()
   await assert.rejects(waitFor(connected, check, 0.15), { message: 'Cannot read the state of etcd1' })
+  const [returned] = await waitFor(connected, () => check().catch(error => error), 0.15)
+  assert.match(returned!.details.because!, /the wait timed out/)
 })
