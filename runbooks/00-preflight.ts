@@ -78,8 +78,9 @@ export default runbook(
     await checkHosts(run, reachable([...membersOf(state, run.members), ...run.loadBalancers]))
     await check('Check that every member has joined the cluster', membersWillStart && mustJoinFirst(state))
     await check('Check that the database fits the quota', quotaTooSmall(state))
-    await stopIf(oldLocalRestic(cluster), reachable(run.members).map(oldResticOn))
-    await run.report(missingCopyProgram(run.members))
+    const resticProblems = reachable(run.members).map(oldResticOn)
+    await stopIf(oldLocalRestic(cluster), resticProblems)
+    await run.report(resticProblems, missingCopyProgram(run.members))
 
     await setNamesAndFirewall(run)
   },

@@ -78,7 +78,8 @@ export type Outcome = { code: number; text: string; errors: string }
 /** As dash, bash and timeout(1) report it. */
 const MISSING_PROGRAM =
   /^\S{0,99}\/session[.\d]*\/\S+: (?:line )?\d+: (?:\S+: )?(\S+): (?:command )?not found$|^timeout: failed to run command .([^\s']+)/m
-const DISK_ERROR = /^.*: Input\/output error$/m
+/** A journal can always lack entries. So a damaged part of it fails no read, and stops no repair. */
+const DISK_ERROR = /^(?!.* journal[ :]).*: Input\/output error$/m
 const KILLED = 137
 
 /**

@@ -59,7 +59,7 @@ const isLeftBehind = async (member: Member): Promise<boolean> => {
   if ((await loadedRevision(member)) === 1) return false
   const list = cluster.lists.find(({ members }) => members.some(entry => entry.id === id))
   const leader = list && serving(cluster).find(({ status }) => status!.list === list)
-  if (list) return leader !== undefined && isAheadOf(leader, member)
+  if (list) return leader !== undefined && (await isAheadOf(leader, member)) === true
   // A member that was removed has the ID of its cluster. After --force-new-cluster, most members look like that.
   const { clusterId } = await idsInLog(member)
   const isFormerCluster = ({ id, members }: MemberList) =>

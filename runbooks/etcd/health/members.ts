@@ -1,5 +1,13 @@
-import { type Advice, adviceLines, listOption, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import {
+  type Advice,
+  adviceLines,
+  listOption,
+  Problem,
+  runbookCommand,
+  warning,
+} from '../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
+import { asValue } from '../../../lib/ssh/read-error.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
 import { leftOutBy, markerOf } from '../cluster/marker.ts'
@@ -60,7 +68,10 @@ export const reportDiagnosis = async ({ cluster, report }: Run): Promise<void> =
   if (state.members.some(member => unfinishedRunbook(member)?.runbook === '19-remove')) return
   const { healthy, cutLinks } = await readQuorum(state)
   if (healthy.length === state.members.length && !cutLinks.length) return
-  const urgent = memberFindings(await diagnose(state)).filter(({ level }) => level === 'fail')
+  // The diagnosis only explains a fault, so it must not stop the repair.
+  const diagnosis = await diagnose(state).catch(asValue)
+  if (diagnosis instanceof Problem) return report(warning(diagnosis.message, diagnosis.details))
+  const urgent = memberFindings(diagnosis).filter(({ level }) => level === 'fail')
   await report(urgent.map(({ message }) => warning(message)))
 }
 

@@ -1,4 +1,4 @@
-import { type Problems, refused } from '../../../../lib/errors/problem.ts'
+import { type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { INSTALL_RESTIC, OLDEST_RESTIC, restic } from '../../backup/restic/repository.ts'
@@ -54,9 +54,12 @@ export const oldPackages = (host: Host): Problems => {
 /** Checks the member's restic, or else the package that 08-backup would install. */
 export const oldResticOn = async (member: Host) => {
   if (!member.cluster.backup.elsewhere) return
-  const installed = versionIn(
-    await member.output('PATH=/usr/local/bin:/usr/bin; ! command -v restic >/dev/null || restic version'),
+  const { text, failure } = await member.tryOutput(
+    'PATH=/usr/local/bin:/usr/bin; ! command -v restic >/dev/null || restic version',
   )
+  // Only the copies need restic, so all other work goes on.
+  if (failure) return warning(`Cannot read the version of restic on ${member.name}`, failure.details)
+  const installed = versionIn(text)
   if (installed) return tooOld('restic', installed, ` on ${member.name}`)
   return tooOld('restic', await packageVersion(member, 'restic'), ` in the packages of ${member.name}`)
 }

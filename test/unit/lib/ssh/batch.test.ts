@@ -70,6 +70,16 @@ for (const [query, stubs, error] of [
     assert.match(stderr, error)
   })
 
+test('an old journal file that cannot be opened does not fail a read of the journal', () => {
+  const warning =
+    'An error was encountered while opening journal file or directory /a, ignoring file: Input/output error'
+  const { stdout, read } = ask(
+    ['output last_errors a'],
+    `journalctl() { echo '${warning}' >&2; echo MESSAGE=b; }`,
+  )
+  assert.deepEqual([...read(stdout).values()], ['b'])
+})
+
 for (const shell of ['dash', 'bash'])
   for (const [query, stubs, because] of [
     ["output exec sh -c 'kill -KILL $$'", '', 'exec exited with code 137'],
