@@ -1,8 +1,9 @@
-import { failed } from '../../../lib/errors/problem.ts'
+import { failed, stopIf } from '../../../lib/errors/problem.ts'
 import { file, HEADER, noFile } from '../../../lib/resources/files.ts'
 import { asValue } from '../../../lib/ssh/read-error.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { except, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { atVeryEnd } from '../../../lib/steps/last-step.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import { backUpPki } from '../backup/restic/pki.ts'
@@ -46,7 +47,7 @@ export async function markOpenWatches(run: Run, member: Host) {
 
 /**
  * Adds these serial numbers to the CRL of each member. Closes the connections that are older than the CRL or a loss of rights.
- * @throws Problem exit 1 after the other members, if a member cannot be read
+ * A member that cannot be read fails the run at its end.
  */
 export async function revoke(run: Run, title: string, serials: string[]) {
   const all = reachable(run.members)
@@ -65,7 +66,7 @@ export async function revoke(run: Run, title: string, serials: string[]) {
   )
   const failure = failures.find(Boolean)
   const state = `the revocation has reached each member except ${names(except(all, members))}`
-  if (failure) throw failed(failure.message, { ...failure.details, state })
+  if (failure) atVeryEnd(run, () => stopIf(failed(failure.message, { ...failure.details, state })))
 }
 
 /** Closes the connections of the members that `markOpenWatches` has marked. */

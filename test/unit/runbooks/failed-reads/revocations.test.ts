@@ -70,6 +70,14 @@ describe('A revocation with --now', () => {
     assert.deepEqual([revoked(), lockedOut(s)], [[true, true, true], []])
   })
 
+  test('also ends the password if the CRL of one member cannot be read', async () => {
+    const s = await siteAt()
+    const old = s.users.passwords.get('pg')
+    s.w.failReads(({ name }, script) => name === 'etcd2' && script.includes('revoked.crl'))
+    await s.fails(`${ACCESS} --revoke pg --now`)
+    assert.notEqual(s.users.passwords.get('pg'), old)
+  })
+
   test('reaches all members while etcd answers no question about its users', async () => {
     const { s, revoked, fails } = await revoking()
     timeOut(s, /auth_state|users_and_roles|login_error/)
@@ -107,4 +115,17 @@ test('a file in revoked/ that cannot be read stops no other revocation, but fail
   assert.deepEqual(revokedOn(s, certificate), [true, true, true])
   await s.run('status').catch(error => assert.equal(error.exit, 1))
   assert.match(JSON.stringify(s.w.events), /leaked\.crt cannot be read/)
+})
+
+test('a node that is read only at the end of the run leaves no second user', async () => {
+  const s = await siteAt()
+  const hasNewPassword = () => s.w.log.some(line => line.endsWith('user delete pg'))
+  let hasFailed = false
+  s.w.failReads((_, script) => {
+    if (hasFailed || !hasNewPassword() || !script.startsWith('named_files')) return false
+    hasFailed = true
+    return true
+  })
+  await s.run(`${ACCESS} --new-password pg`)
+  assert.deepEqual([hasFailed, s.users.etcd.users.has('pg+next')], [true, false])
 })
