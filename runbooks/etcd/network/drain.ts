@@ -90,7 +90,9 @@ export const drain = (cluster: Cluster, { name }: Named, { disconnect = false } 
  */
 export const undrain = ({ cluster, report }: Run, { name }: Named) =>
   onAll(reachable(cluster.loadBalancers), async host => {
-    const { canDrain, states } = await readDrains(host)
+    const { canDrain, isUnread, states } = await readDrains(host)
+    // The member may be drained. A hanging HAProxy must not stop a repair, and status reports it.
+    if (canDrain && isUnread) await host.change({ nothrow: true })`${setState(name, 'ready')}`
     const state = cluster.isPlan() && (await needsDrain(host, name)) ? 'DRAIN' : states.get(name)
     // HAProxy shows a drained member as DOWN while its health check fails.
     if (canDrain && (state === 'DRAIN' || state === 'DOWN')) await host.change`${setState(name, 'ready')}`
