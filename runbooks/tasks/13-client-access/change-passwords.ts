@@ -37,9 +37,7 @@ export async function changePasswords(
   await throughSecondUsers(run, member, urgent, asked, true)
   for (const one of updated) one.store.remove(passwordMarker(one))
   await throughSecondUsers(run, member, usual, asked, false)
-  const kept = await deleteSecondUsers(run, member, updated)
-  // The last delivery of a run can still reach a node that has missed this one.
-  if (kept.length) atVeryEnd(run, () => deleteSecondUsers(run, member, kept))
+  await deleteSecondUsers(run, member, updated)
 }
 
 async function throughSecondUsers(
@@ -92,7 +90,7 @@ const withSecondUser =
     return { resource: `user ${name}`, how: `create, with the rights of ${folder.user}`, script }
   }
 
-/** A second user stays while a running node may still log in with it. `all`: also then. Returns the clients that keep theirs. */
+/** A second user stays while a running node may still log in with it. `all`: also then. */
 export async function deleteSecondUsers(run: Run, member: Host, clients: ClientFolder[], all = false) {
   const { cluster, ensure } = run
   const { users } = await readUsersAndRoles(member)
@@ -110,7 +108,6 @@ export async function deleteSecondUsers(run: Run, member: Host, clients: ClientF
   const used = await Promise.all(folders.map(isUsed))
   const names = folders.flatMap(({ user }, at) => (used[at] ? [] : secondUser(user)))
   if (names.length) await ensure('Delete the second users', [member], () => names.map(withoutUser))
-  return folders.filter((_, at) => used[at])
 }
 
 const withoutUser =

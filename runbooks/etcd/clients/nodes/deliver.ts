@@ -9,6 +9,7 @@ import {
   warning,
 } from '../../../../lib/errors/problem.ts'
 import { showLog } from '../../../../lib/ssh/arguments.ts'
+import { isFailedRead } from '../../../../lib/ssh/read-error.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import { atVeryEnd } from '../../../../lib/steps/last-step.ts'
 import { KEPT_CHANGE } from '../../../../lib/steps/rollback.ts'
@@ -262,7 +263,9 @@ export async function deliver(run: Run, folders: ClientFolder[], options: Option
     const before = known.get(folder.user)
     if (before?.hasStopped && !options.ending?.some(({ user }) => user === folder.user)) continue
     const result = await deliverInPasses(run, folder, options, revoked)
-    known.set(folder.user, { ...result, failures: [...(before?.failures ?? []), ...result.failures] })
+    // The steps since a failed read have left out work for its node. So it fails the run, also if this delivery has worked.
+    const earlier = before ? [...before.obstacles.filter(isFailedRead), ...before.failures] : []
+    known.set(folder.user, { ...result, failures: [...earlier, ...result.failures] })
   }
   atVeryEnd(run, reportUndelivered)
 }

@@ -117,7 +117,7 @@ test('a file in revoked/ that cannot be read stops no other revocation, but fail
   assert.match(JSON.stringify(s.w.events), /leaked\.crt cannot be read/)
 })
 
-test('a node that is read only at the end of the run leaves no second user', async () => {
+test('a node that misses one delivery fails the run, and the next run deletes the second user', async () => {
   const s = await siteAt()
   const hasNewPassword = () => s.w.log.some(line => line.endsWith('user delete pg'))
   let hasFailed = false
@@ -126,6 +126,7 @@ test('a node that is read only at the end of the run leaves no second user', asy
     hasFailed = true
     return true
   })
-  await s.run(`${ACCESS} --new-password pg`)
-  assert.deepEqual([hasFailed, s.users.etcd.users.has('pg+next')], [true, false])
+  assert.match((await s.fails(`${ACCESS} --new-password pg`)).text, /^Cannot read the state of pg/)
+  await s.run(ACCESS)
+  assert.deepEqual([lockedOut(s), s.users.etcd.users.has('pg+next')], [[], false])
 })
