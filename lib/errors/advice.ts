@@ -18,6 +18,19 @@ export const distinct = <One extends Advice>(all: One[]): One[] => [
   ...new Map(all.map(advice => [JSON.stringify(adviceLines(advice)), advice])).values(),
 ]
 
+/** Replaces the advice to repeat the command with `resume`, which says how. */
+export const resumingWith = (resume: Advice, advice: Advice): Advice => [
+  adviceLines(advice).map(line =>
+    'text' in line
+      ? line.text.replace(
+          /([Rr])un (the same command to resume|the same command again|this again)/g,
+          '$1esume',
+        )
+      : line,
+  ),
+  resume,
+]
+
 /** A runbook with its arguments: `runbookCommand('05-pki', '--limit', name)`. The run adds its --hosts and --cluster. */
 export const runbookCommand = (runbook: string, ...words: Words[]): RunbookCommand => ({
   runbook,

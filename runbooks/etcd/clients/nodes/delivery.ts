@@ -84,9 +84,18 @@ export const readNode = async (node: Host, folder: ClientFolder): Promise<NodeSt
   try {
     await stopIf(retiredNode(node, folder))
     isResumed = await hasUnverifiedChange(node, rollbackName(node.cluster, folder))
-    return { node, folder, isResumed, delivery: await readDelivery(node, folder) }
+    const delivery = await readDelivery(node, folder)
+    const condition = delivery.leftToDo?.level === 'warn' ? 'new' : delivery.isDown ? 'stopped' : 'works'
+    return { node, folder, condition, faults: [], isResumed, delivery }
   } catch (error) {
-    return { node, folder, isResumed, problem: problemOf(error, node, folder) }
+    return {
+      node,
+      folder,
+      condition: 'unknown',
+      faults: [],
+      isResumed,
+      problem: problemOf(error, node, folder),
+    }
   }
 }
 

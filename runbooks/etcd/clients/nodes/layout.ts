@@ -65,6 +65,8 @@ export type Layout = {
   identity?: { prefix: string; name: string }
   /** Whether it must get its files after all other nodes, as a primary must. */
   isLast?: () => Promise<boolean>
+  /** Why its processes cannot restart now, even for a revocation. */
+  restartObstacle?: () => Promise<Problem | undefined>
   /** Prepares these restarts, and returns their checks. `others` reads the other nodes of the client. `isUrgent`: they must not stop it. */
   beforeRestarts?: (
     run: Run,
@@ -86,10 +88,16 @@ export type Delivery = Layout & {
   restarts: Process[]
 }
 
+/** How the client runs on a node. `new` has never started. `unknown` may well be running. */
+export type Condition = 'works' | 'broken' | 'stopped' | 'new' | 'unknown'
+
 /** A node has either its delivery, or the problem that prevents it. */
 export type NodeState = {
   node: Host
   folder: ClientFolder
+  condition: Condition
+  /** What fails on the node: a unit, or the client's check. */
+  faults: Problem[]
   /** A run was killed before it had verified this node. */
   isResumed?: boolean
   delivery?: Delivery
