@@ -67,9 +67,9 @@ export type KnownKeys = Record<string, { type: Readable }>
 /** Whether the file sets a key. Otherwise its value is a default. */
 export const has = ({ source, path }: Location): boolean => source.ranges.has(pathKey(path))
 
-/** Whether the file has this value, or its key, in quotes. */
+/** Whether the file has this value, or its key, in quotes. In a short form, the value of the parent counts. */
 export const isQuoted = (location: Location, part: 'key' | 'value' = 'value'): boolean =>
-  has(location) && /["']/.test(location.source.text.charAt(rangeAt(location, part)[0]))
+  /["']/.test(location.source.text.charAt(rangeAt(location, part)[0]))
 
 /** The position of a key or its value. A missing key gets the position of its parent. */
 const rangeAt = ({ source, path }: Location, part: 'key' | 'value'): Range =>

@@ -11,16 +11,17 @@ const accepts = (type: Readable, value: unknown, location: Location): boolean =>
   return !source.errors.length
 }
 
-/** What else an entry of a map can be. A name such as `backup` is a slip only if the value also fits that key. */
+/** What else an entry of a map can be. The name of an outer key, such as `backup`, is a slip only if the value also fits that key. */
 const otherMeaning = (what: string, type: Readable, value: unknown, entry: Location): string | undefined => {
   const name = String(entry.path.at(-1))
   if (name.startsWith('x-')) return 'Only a top-level key with `x-` holds anchors. Move it there'
-  if (value === null) return
-  const isIn = (keys: KnownKeys = {}) =>
+  const isIn = (keys: KnownKeys = {}, withAnyValue = false) =>
     Object.entries(keys).some(
-      ([key, { type }]) => key.toLowerCase() === name.toLowerCase() && accepts(type, value, entry),
+      ([key, { type }]) =>
+        key.toLowerCase() === name.toLowerCase() && (withAnyValue || accepts(type, value, entry)),
     )
-  if (isIn(type.keys)) return `It is also a key of a ${what}. Indent it below its ${what}`
+  if (isIn(type.keys, !isMap(value))) return `It is also a key of a ${what}. Indent it below its ${what}`
+  if (value === null) return
   if (isIn(entry.outerKeys))
     return `It is also a key next to ${label(entry.path.slice(0, -1))}. Indent it less`
   const [section] =
@@ -37,6 +38,12 @@ export const misplacedEntry = (what: string, type: Readable, value: unknown, ent
     `${quoted(name)} is read as a ${what}. ${meaning}. If it is a ${what}, write ${quoted(`"${name}":`)}`
   )
 }
+
+/** The error for a text that is probably meant as a switch, or as no value. A text in quotes is always meant. */
+export const switchAsText = (text: string, expected: string, location: Location): string | undefined =>
+  /^(yes|no|on|off|true|false|none|null|nil|all|any)$/i.test(text) && !isQuoted(location)
+    ? `is read as a text. Write ${expected}, or remove the key. If you mean that text, put it in quotes`
+    : undefined
 
 /** The error for a list whose items have names, as the members do. */
 export const namedItems = (item: Readable, items: unknown[], location: Location): string | undefined => {

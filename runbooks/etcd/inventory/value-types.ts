@@ -1,6 +1,6 @@
 import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
-import { addError, isQuoted, type Location, label, pathKey, quoted } from './errors.ts'
-import { isMap, misplacedEntry, namedItems } from './slips.ts'
+import { addError, has, isQuoted, type Location, label, pathKey, quoted } from './errors.ts'
+import { isMap, misplacedEntry, namedItems, switchAsText } from './slips.ts'
 
 /** The type of a value in the inventory. */
 export type ValueType<T> = {
@@ -57,7 +57,7 @@ const scalar = <T>(
   expected: string,
   json: ValueType<T>['json'],
   convert: (given: unknown) => unknown,
-  validate: (value: unknown) => string | undefined,
+  validate: (value: unknown, location: Location) => string | undefined,
   normalize = (value: T, _directory: string): T => value,
 ): ValueType<T> => ({
   expected,
@@ -67,7 +67,7 @@ const scalar = <T>(
     if (value === null || value === '')
       return invalid(location, `has no value. Write ${expected}, or remove the key`)
     if (typeof value === 'object') return invalid(location, `is a list or a map. Write ${expected}`)
-    const error = validate(value)
+    const error = validate(value, location)
     return error
       ? invalid(location, `${quoted(given)} ${error}`)
       : normalize(value as T, location.source.directory)
@@ -92,10 +92,11 @@ export const text = (
     expected,
     { type: 'string', ...pattern },
     asText,
-    value => {
+    (value, location) => {
       if (typeof value !== 'string') return `is read as a ${typeof value}. Put it in quotes`
       if (/\p{Cc}/u.test(value)) return 'has a line break or a control character. Remove it'
-      return value === value.trim() ? validate(value) : 'starts or ends with a space. Remove it'
+      if (value !== value.trim()) return 'starts or ends with a space. Remove it'
+      return validate(value) ?? switchAsText(value, expected, location)
     },
     normalize,
   )
@@ -144,7 +145,8 @@ export const list = <T>(item: ValueType<T>): ValueType<T[]> => ({
     return items.map((one, index) => {
       const place = child(location, index)
       // YAML reads `a, b`, and two lines without dashes, as one text.
-      const parts = typeof one === 'string' && !isQuoted(place) ? one.trim().split(/[\s,;]+/) : []
+      const parts =
+        typeof one === 'string' && !(has(place) && isQuoted(place)) ? one.trim().split(/[\s,;]+/) : []
       if (parts.length < 2) return item.read(one, place)
       const form = `[${parts.filter(part => !/^-?$/.test(part)).join(', ')}]`
       return invalid(

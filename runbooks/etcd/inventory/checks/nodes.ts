@@ -41,6 +41,8 @@ const machines: Check = (cluster, { error }) => {
       const place = `${node.machine} ${client.patroni ? `patroni ${client.patroni}` : (client.directory ?? 'kubernetes')}`
       const [owner, login = node.ssh] = [owners.get(place), logins.get(node.machine)]
       if (owner === name) refuse('is listed twice')
+      else if (node.address === cluster.virtualAddress?.address)
+        refuse('is the virtual IP, which moves between machines. Write the address of each machine')
       else if (owner)
         refuse(`is also a node of ${owner}, which would get the same files. Keep it for one of them`)
       else if (!isDeepStrictEqual(login, node.ssh))

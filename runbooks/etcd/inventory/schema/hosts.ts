@@ -24,6 +24,13 @@ const jumpRule: Validator = value =>
     ? undefined
     : 'is not a jump host. Write [user@]host[:port], separated by commas'
 
+// For ssh, `none` switches off a jump host from its configuration.
+const jump = text('a jump host', jumpRule)
+const jumpOrNone: typeof jump = {
+  ...jump,
+  read: (value, at) => (value === 'none' ? value : jump.read(value, at)),
+}
+
 export const ssh = section({
   user: {
     about: 'Login user. A user other than root needs sudo. Default: from your ssh configuration.',
@@ -43,7 +50,7 @@ export const ssh = section({
   },
   proxyJump: {
     about: 'Jump hosts as for ssh -J: [user@]host[:port], separated by commas.',
-    type: text('a jump host', jumpRule),
+    type: jumpOrNone,
     example: 'admin@bastion.example.com',
   },
   persist: {

@@ -11,6 +11,7 @@ import {
   persistentDirectory,
   port,
   prefixRule,
+  SERVICE,
   seconds,
   userRule,
 } from '../formats.ts'
@@ -148,7 +149,7 @@ const access = section({
   owner: { about: 'User on the nodes that can read the key. Default: root.', type: text('a user', LOGIN) },
   unit: {
     about: 'Service on the nodes that restarts after its files change.',
-    type: text('a service such as billing.service', /^\w[\w@:.-]{0,240}$/, name =>
+    type: text('a service such as billing.service', SERVICE, name =>
       name.replace(/(\.service)?$/, '.service'),
     ),
   },
