@@ -1,38 +1,40 @@
-import { notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
-import { type Cluster, onAll } from '../lib/steps/host.ts'
+// Sets up a cluster, or applies the whole inventory to an existing cluster. It changes only what differs.
+//
+// The chain. Each of these runbooks also runs alone, and its header has the commands by hand:
+//   1. 00-preflight       check the hosts, and set up the firewall
+//   2. 01-install         install the binaries
+//   3. 02-unit            create the user etcd and the systemd unit
+//   4. 03-datadir         create the data directories
+//   5. 05-pki             create the CAs and the certificates, so that the first start uses TLS
+//   6. 04-cluster         start etcd, or apply changed settings
+//   7. 06-tls             switch a plaintext cluster to TLS, and install etcdctls
+//   8. 07-haproxy         set up the load balancers and the virtual IP
+//   9. 08-backup          schedule the backups
+//  10. 13-client-access   give each client its user, its folder and its files
+//  11. Check the result.
+//
+// docs/runbooks/all.md has the options.
+
+import { runbookCommand } from '../lib/errors/problem.ts'
 import { partOf } from '../lib/steps/run.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
 import datadir, { createDataDirectories } from './03-datadir.ts'
-import startCluster, { unfitForAuth } from './04-cluster.ts'
+import startCluster from './04-cluster.ts'
 import pki, { installCertificates } from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy, { confirmLostServices } from './07-haproxy.ts'
-import backup, { formerDirectory } from './08-backup.ts'
-import { clientNames } from './etcd/clients/access.ts'
-import { endpointsOf } from './etcd/clients/configuration.ts'
-import { missingAuth } from './etcd/clients/users.ts'
-import { inspect, isInFormedCluster } from './etcd/cluster/state.ts'
-import { refusesWrites } from './etcd/cluster/writes.ts'
+import backup from './08-backup.ts'
 import { etcdctlFaults } from './etcd/health/etcdctl-faults.ts'
-import { memberTable } from './etcd/health/status/rows.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
-import { updateTargets } from './etcd/network/scrape-targets.ts'
-import { advertisedAddresses } from './etcd/pki/advertised.ts'
-import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { correctSettings } from './etcd/service/correct-settings.ts'
-import {
-  applyAccess,
-  authNotApplied,
-  checkClientCertificates,
-  checkOwners,
-  revokeReplacedMachines,
-} from './tasks/all/access.ts'
-import { confirmNewClientPort } from './tasks/all/ports.ts'
+import { applyAccess, revokeReplacedMachines } from './tasks/all/access.ts'
+import { addressesInUse, removeOldAddresses } from './tasks/all/moved-members.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
-import { refuseBeforeFirstChange } from './tasks/all/refusals.ts'
+import { checkBeforeFirstChange } from './tasks/all/refusals.ts'
+import { checkResult } from './tasks/all/result.ts'
 
 export default runbook(
   import.meta,
@@ -83,67 +85,48 @@ export default runbook(
     next: runbookCommand('status'),
   },
   async run => {
-    const { cluster, options, include, check, report, summary } = run
+    const { cluster, options, include } = run
+    const before = await checkBeforeFirstChange(run)
 
-    const formed = (await inspect(cluster)).members.filter(isInFormedCluster)
-    const isNew = !formed.length
-    const hadTls = !isNew && formed.every(({ tlsPhase }) => tlsPhase === 'tls')
-    await stopIf(formerDirectory(run), isNew && unfitForAuth(cluster))
-    await confirmNewClientPort(run)
-    await refuseBeforeFirstChange(run)
-
+    // 1. Check the hosts, and set up the firewall.
     await include(preflight, { membersWillStart: true })
-    await confirmLostServices(run)
+    await confirmLostServices(run) // only if HAProxy also serves another program
     const hasOldRules = await keepsOldRules(run)
+
+    // 2. Install the binaries.
     await include(install)
+
+    // 3. Create the user and the unit.
     await include(unit)
-    // With --new-cluster, 04-cluster asks about lost data.
+
+    // 4. Create the data directories. With --new-cluster, 04-cluster asks about lost data.
     await include(options.own.has('new-cluster') ? partOf(datadir, createDataDirectories) : datadir)
-    // 05-pki can restart members too.
-    await correctSettings(run, run.members)
-    // Certificates come before the first start, so no plaintext port ever opens.
+
+    // 5. Install the certificates. They come before the first start, so no plaintext port ever opens.
+    await correctSettings(run, run.members) // 05-pki can restart members too
     await include(partOf(pki, installCertificates))
+
+    // 6. Start etcd, or apply changed settings.
     const oldAddresses = await addressesInUse(cluster)
     await include(startCluster)
-    // The certificates of a moved member needed its old address until now.
-    const addresses = await addressesInUse(cluster)
-    if (oldAddresses.some(address => !addresses.includes(address))) await include(pki)
-    // A migration to TLS sends the clients to the load balancers, so these must serve first.
-    if (!isNew && !hadTls && cluster.loadBalancers.length) await include(haproxy)
-    await include(tls)
-    await include(haproxy)
-    await include(backup)
-    await revokeReplacedMachines(run)
-    await applyAccess(run) // 13-client-access
-    // The firewall needed its rules for the old ports and addresses until now.
-    if (hasOldRules) await include(preflight)
+    await removeOldAddresses(run, oldAddresses) // only if a member has moved
 
-    await check('Check that the cluster accepts writes', refusesWrites(await inspect(cluster)))
-    await report(isNew && !options.dryRun && firstSteps(cluster), !hadTls && missingAuth(cluster))
-    await summary(() => memberTable(cluster))
-    // 13-client-access cannot run before TLS is on. This check comes last, so it does not block the copy of pki/.
-    if (hadTls)
-      run.atEnd(() => check('Check that authentication matches the inventory', authNotApplied(cluster)))
-    await updateTargets(run)
-    run.atEnd(checkOwners)
-    if (clientNames(cluster).length) run.atEnd(checkClientCertificates)
-    run.atEnd(() => run.hasChanged() || run.suggest([]))
+    // 7. Switch to TLS. A migration sends the clients to the load balancers, so these must serve first.
+    if (before === 'without-tls' && cluster.loadBalancers.length) await include(haproxy)
+    await include(tls)
+
+    // 8. Set up the load balancers and the virtual IP.
+    await include(haproxy)
+
+    // 9. Schedule the backups.
+    await include(backup)
+
+    // 10. End the access of replaced machines, and apply `access` with 13-client-access.
+    await revokeReplacedMachines(run)
+    await applyAccess(run)
+    if (hasOldRules) await include(preflight) // the firewall needed the old ports and addresses until now
+
+    // 11. Check that the cluster accepts writes, and that every credential has an owner.
+    await checkResult(run, before)
   },
 )
-
-async function addressesInUse({ members }: Cluster) {
-  return (await onAll(members, advertisedAddresses)).flat()
-}
-
-function firstSteps(cluster: Cluster) {
-  const { members, loadBalancers } = endpointsOf(cluster)
-  return [
-    reminderToBackUpPki(cluster),
-    notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}`, {
-      next: !clientNames(cluster).length && [
-        'Each client needs a certificate and a user. List the clients under access in the inventory, then run:',
-        runbookCommand('all'),
-      ],
-    }),
-  ]
-}
