@@ -4,6 +4,7 @@ import { memoize } from '../../../lib/util/functions.ts'
 import { template } from '../config/template.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
+import type { RunState } from '../inventory/run-state.ts'
 import { type ClientFolder, describeAccess } from './access.ts'
 import { modeOf, tlsFiles } from './installed-files.ts'
 import { programOf } from './programs/index.ts'
@@ -11,11 +12,13 @@ import { programOf } from './programs/index.ts'
 // The configuration files in a client's folder.
 
 /** The client URLs of a cluster. A virtual IP replaces the addresses of the load balancers. */
-export const endpointsOf = ({ members, loadBalancers, virtualAddress, etcd, haproxy }: ClusterSpec) => {
+export const endpointsOf = (cluster: ClusterSpec & { runState?: RunState }) => {
+  const { members, loadBalancers, virtualAddress, etcd, haproxy, runState } = cluster
   const frontends = virtualAddress && loadBalancers.length ? [virtualAddress] : loadBalancers
   return {
     members: members.map(({ address }) => url('https', address, etcd.clientPort)),
-    loadBalancers: frontends.map(({ address }) => url('https', address, haproxy.port)),
+    loadBalancers:
+      runState?.keptEndpoints ?? frontends.map(({ address }) => url('https', address, haproxy.port)),
   }
 }
 

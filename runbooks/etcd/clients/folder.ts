@@ -27,6 +27,7 @@ import { clientPair, type Pair } from '../pki/provided.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { type ClientFolder, clientFolders, usesGateway } from './access.ts'
 import { configurationFiles } from './configuration.ts'
+import { readKeptEndpoints } from './kept-endpoints.ts'
 import { newPassword, passwordOf } from './passwords.ts'
 import { programOf } from './programs/index.ts'
 
@@ -123,6 +124,7 @@ export const checkNamespaces = (run: Run, folders: ClientFolder[]): Promise<void
 /** A step for each folder that must be created, renewed or repaired. */
 export const ensureClientFolders = async (run: Run, folders: ClientFolder[]) => {
   const { cluster } = run
+  await readKeptEndpoints(cluster)
   const changes = folderChanges(cluster, folders)
   try {
     for (const change of changes) await writeFolder(run, change)

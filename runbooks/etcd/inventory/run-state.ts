@@ -31,6 +31,8 @@ export interface RunState {
   lastAskedForUsers?: Host
   /** The result of `mayEnd` for each protection. */
   readonly protections: Map<string, 'ended' | 'kept'>
+  /** The URLs that replace those of the inventory's load balancers in the clients' folders: see `readKeptEndpoints`. */
+  keptEndpoints?: string[]
   /** The hosts whose data the operator has agreed to set aside, and whether the cluster has all their writes. */
   readonly acceptedData: Map<string, { hasAllWrites: boolean }>
   /** The prefixes of Patroni that this run has paused, in case etcd no longer shows their markers. */

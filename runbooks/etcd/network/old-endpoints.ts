@@ -63,23 +63,27 @@ export async function wouldMoveEndpoint(run: Run) {
   })
 }
 
-const hasOtherEndpoint = async (host: Host) => {
+const hasOtherEndpoint = async (host: Host, forFolders: boolean) => {
   const { haproxy, virtualAddress } = host.cluster
   const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
+  const hasAddress = virtualIp === virtualAddress?.address || (forFolders && !virtualAddress)
   // A new load balancer must not delay a restore or a TLS migration.
-  if (!port || (port === haproxy.port && virtualIp === virtualAddress?.address)) return
+  if (!port || (port === haproxy.port && hasAddress)) return
   return refused(`${host.name} does not listen at the address and port in the inventory`, {
     next: runbookCommand('all'),
   })
 }
 
-/** The inventory has an endpoint for clients at which a serving member or a load balancer does not listen yet. */
-export async function pendingClientEndpoint(cluster: Cluster) {
+/**
+ * The inventory has an endpoint for clients at which a serving member or a load balancer does not listen yet.
+ * `forFolders` allows a virtual IP that the inventory lacks, because the folders keep it.
+ */
+export async function pendingClientEndpoint(cluster: Cluster, { forFolders = false } = {}) {
   const members = serving(await inspect(cluster))
   return firstFailure(
     pendingPort(members, ['client']),
     pendingAddress(members),
-    reachable(cluster.loadBalancers).map(hasOtherEndpoint),
+    reachable(cluster.loadBalancers).map(host => hasOtherEndpoint(host, forFolders)),
   )
 }
 

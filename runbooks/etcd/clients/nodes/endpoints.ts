@@ -2,13 +2,14 @@ import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { type Problem, refused } from '../../../../lib/errors/problem.ts'
 import { validUrls } from '../../../../lib/steps/answers.ts'
-import type { Host } from '../../../../lib/steps/host.ts'
+import type { Cluster, Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { linesOf } from '../../../../lib/util/text.ts'
 import { hostIn } from '../../cluster/member-list.ts'
 import { type ClusterState, inspect } from '../../cluster/state.ts'
-import type { ClusterSpec, HostSpec } from '../../inventory/cluster.ts'
+import type { HostSpec } from '../../inventory/cluster.ts'
 import type { ClientFolder } from '../access.ts'
+import { frontendsIn, hasServedOtherMembers, readKeptEndpoints } from '../kept-endpoints.ts'
 
 // Which hosts the endpoints on a node lead to.
 
@@ -18,13 +19,15 @@ export const NEEDS_ADOPT = 'needs-adopt'
 const withoutLoopback = (node: Host, host: string) =>
   /^(127\.|::1$|localhost$)/.test(host) ? node.address : host
 
+const portIn = (url: string) => /:(\d+)$/.exec(url)?.[1] ?? '2379'
+
 export type Endpoint = { host: string; port: string }
 
 /** Leaves out the entries that are neither a URL nor `host:port`. Loopback becomes the node's address. */
 export const parseEndpoints = (node: Host, entries: string[]): Endpoint[] =>
   validUrls(entries.map(entry => `etcd://${entry.trim().replace(/^\w+:\/\/|\/$/g, '')}`)).map(url => ({
     host: withoutLoopback(node, hostIn(url).toLowerCase()),
-    port: new URL(url).port || '2379',
+    port: portIn(url),
   }))
 
 /** The addresses and names at which clients can reach a host. */
@@ -34,14 +37,15 @@ export const namesOf = ({ address, addresses, name, hostname }: HostSpec): strin
 const keyOf = ({ host, port }: Endpoint) => `${host} ${port}`
 
 /** The keys of the endpoints of each member, and those of all load balancers. */
-const ownKeys = ({ members, loadBalancers, virtualAddress, etcd, haproxy }: ClusterSpec) => ({
+const ownKeys = ({ members, loadBalancers, virtualAddress, etcd, haproxy, runState }: Cluster) => ({
   ofMembers: members.map(member => namesOf(member).map(name => `${name} ${etcd.clientPort}`)),
-  ofBalancers: [...loadBalancers.flatMap(namesOf), virtualAddress?.address].map(
-    name => `${name} ${haproxy.port}`,
-  ),
+  ofBalancers: [
+    ...[...loadBalancers.flatMap(namesOf), virtualAddress?.address].map(name => `${name} ${haproxy.port}`),
+    ...(runState.keptEndpoints ?? []).map(url => `${hostIn(url)} ${portIn(url)}`),
+  ],
 })
 
-/** Whether each of these endpoints is a host of this cluster, or its virtual IP. */
+/** Whether each of these endpoints is a host of this cluster, or its virtual IP. A kept endpoint counts after `areOrWereOwn`. */
 export const areOwn = (node: Host, entries: string[]): boolean => {
   const own = Object.values(ownKeys(node.cluster)).flat(2)
   return entries.every(entry => parseEndpoints(node, [entry]).some(one => own.includes(keyOf(one))))
@@ -77,11 +81,14 @@ const openEndpoints = async (node: Host, endpoints: Endpoint[]): Promise<Endpoin
   return (await Promise.all([...endpoints, ...onLoopback].map(probe))).flat()
 }
 
+/** With load balancers, only the files of a program have the members. */
+const WITH_ENDPOINTS = ['README.md', 'etcdctl.env', 'patroni.yml', 'kube-apiserver.flags']
+
 /** The endpoints that any version of the folder has had. */
 const formerEndpoints = (node: Host, folder: ClientFolder): Endpoint[] =>
   [folder.path, ...folder.previous()]
-    .flatMap(path => ['README.md', 'etcdctl.env'].map(name => folder.store.textOf(join(path, name)) ?? ''))
-    .flatMap(text => parseEndpoints(node, text.match(/https:\/\/[\w.:[\]-]+/g) ?? []))
+    .flatMap(path => WITH_ENDPOINTS.map(name => folder.store.textOf(join(path, name)) ?? ''))
+    .flatMap(text => parseEndpoints(node, text.match(/(?<![\w.:[\]-])[\w.:[\]-]+:\d+/g) ?? []))
 
 /** The member list also has the old members of a move. */
 const listedEndpoints = (node: Host, { lists }: ClusterState) =>
@@ -92,6 +99,7 @@ const listedEndpoints = (node: Host, { lists }: ClusterState) =>
 
 /** Whether each of these endpoints is a host of this cluster, or was one. An unknown proxy is not. */
 export const areOrWereOwn = async (node: Host, folder: ClientFolder, entries: string[]): Promise<boolean> => {
+  await readKeptEndpoints(node.cluster)
   const known = [...listedEndpoints(node, await inspect(node.cluster)), ...formerEndpoints(node, folder)].map(
     keyOf,
   )
@@ -126,6 +134,11 @@ export const usesOtherEtcd = async (
   // Only now, because the members would be read again after each delivery.
   own.push(...listedEndpoints(node, await inspect(node.cluster)))
   if (endpoints.some(isAmong(own))) return
+  // HAProxy keeps running on a machine that has left the inventory.
+  const frontends = parseEndpoints(node, frontendsIn(node.cluster, [folder.path, ...folder.previous()]))
+  const wasFrontend = endpoints.some(isAmong(frontends))
+  if (wasFrontend && !(await hasServedOtherMembers(node.cluster))) return
+  if (endpoints.some(isAmong(parseEndpoints(node, await readKeptEndpoints(node.cluster))))) return
 
   const open = await openEndpoints(node, endpoints)
   const ofNames = open.length
@@ -145,7 +158,9 @@ export const usesOtherEtcd = async (
       kind: open.length ? undefined : NEEDS_ADOPT,
       because: `none of its endpoints is a host of ${name}. With new endpoints, the client would lose its keys`,
       next: [
-        `in a drill, remove nodes from the inventory. If this cluster replaces that etcd, ${open.length ? 'stop that etcd, and ' : ''}add --adopt.`,
+        wasFrontend
+          ? 'in a drill, remove nodes from the inventory. If the endpoints are former load balancers of this cluster, stop HAProxy there.'
+          : `in a drill, remove nodes from the inventory. If this cluster replaces that etcd, ${open.length ? 'stop that etcd, and ' : ''}add --adopt.`,
         'If the endpoints reach this cluster through a proxy or NAT, replace them with the addresses of all members. Then run the same command again',
       ],
     },
