@@ -35,6 +35,7 @@ async function checkNodes(run: Run, oldCas: string) {
   const folders = clientFolders(cluster).filter(hasNodes)
   if (!folders.length) return
   await checkNamespaces(run, folders)
+  cluster.runState.adoptsClients = run.options.adopt
   const withNewCa = { ...cluster, store: cluster.store.draft() }
   await addFirstCa(withNewCa, 'client', oldCas)
   const nodes = await readNodes(cluster, await draftFolders(withNewCa, folders))

@@ -1,5 +1,6 @@
 import { dirname } from 'node:path'
 import { sha256 } from '../../../lib/resources/files.ts'
+import { simpleCommands } from '../../../lib/ssh/commands.ts'
 import { type Machine, put, type ShellFunctions } from './machine.ts'
 
 // The programs of clients on simulated machines. patroni.ts has what Patroni does in etcd.
@@ -10,6 +11,8 @@ type Program = {
   command: string[]
   /** More lines of `describe_programs`. */
   more?: string[]
+  /** It crashes again after each start. */
+  keepsCrashing?: boolean
   /** The texts of all files at its last start. */
   loaded?: Record<string, string | undefined>
 }
@@ -20,6 +23,8 @@ export type ClientMachine = Machine & {
   /** The programs fail unless the certificates and settings are these. */
   worksOnlyWith?: string
   isFull?: boolean
+  /** What the check of a service prints before it fails. */
+  checkError?: string
   /** The names at which an etcd answers, and their addresses. */
   openHosts?: Record<string, string>
 }
@@ -45,9 +50,50 @@ const textsOn = ({ files }: Machine) =>
 const sumOf = (m: Machine) => JSON.stringify(Object.entries(textsOn(m)).sort())
 
 export const startProgram = (m: ClientMachine, unit: string) => {
+  const program = m.programs![unit]!
+  program.loaded = textsOn(m)
+  if (program.keepsCrashing) return
   put(m, `active ${unit}`, [])
-  m.programs![unit]!.loaded = textsOn(m)
+  setState(m, unit, { ActiveExitTimestampMonotonic: '0' })
 }
+
+/** Replaces all that systemd knows about the last run of a unit. */
+const setState = (m: Machine, unit: string, state: Record<string, string>) => {
+  const { MainPID = '', User = '', DynamicUser = 'no' } = m.properties![unit]!
+  const always = { LoadState: 'loaded', MainPID, User, DynamicUser, InactiveExitTimestampMonotonic: '10' }
+  m.properties![unit] = { ...always, ...state }
+}
+
+/** The process has exited at the time `exited`, and the unit was active until 20. */
+const endUnit = (m: ClientMachine, unit: string, exited: number, state: Record<string, string>) => {
+  m.files.delete(`active ${unit}`)
+  m.programs![unit]!.keepsCrashing = false
+  const times = { ActiveExitTimestampMonotonic: '20', ExecMainExitTimestampMonotonic: String(exited) }
+  setState(m, unit, { Result: 'exit-code', ExecMainStatus: '1', ...times, ...state })
+}
+
+/** The unit has crashed, and systemd does not start it again. A restart repairs it. */
+export const failUnit = (m: ClientMachine, unit = UNITS.billing) =>
+  endUnit(m, unit, 19, { ActiveState: 'failed', SubState: 'failed' })
+
+/** The unit crashes after each start, also with new files. `isUp`: each read finds it between two crashes. */
+export const crashUnit = (m: ClientMachine, unit = UNITS.billing, { isUp = false } = {}) => {
+  if (isUp) setState(m, unit, { NRestarts: '3', Result: 'success' })
+  else endUnit(m, unit, 19, { NRestarts: '3', ActiveState: 'activating', SubState: 'auto-restart' })
+  m.programs![unit]!.keepsCrashing = true
+}
+
+/** `systemctl stop`. `asFailed`: the process exits with 143, so systemd shows the unit as failed. */
+export const stopUnit = (m: ClientMachine, unit = UNITS.billing, { asFailed = false } = {}) =>
+  endUnit(m, unit, 21, asFailed ? { ActiveState: 'failed', ExecMainStatus: '143' } : { Result: 'success' })
+
+/** The unit is installed and enabled, but has not run yet. */
+export const neverStartUnit = (m: ClientMachine, unit = UNITS.billing) =>
+  endUnit(m, unit, 0, { Result: 'success', InactiveExitTimestampMonotonic: '0' })
+
+/** The unit stays up, but the checks on this machine fail, with old and new files. */
+export const failCheck = (m: ClientMachine, checkError = 'curl: (7) Failed to connect') =>
+  Object.assign(m, { checkError })
 
 /** From now on, the programs of this machine fail with any new file. */
 export const rejectNewFiles = (m: ClientMachine) => {
@@ -64,6 +110,7 @@ export const addProgram = (m: ClientMachine, unit: string, program: Program) => 
   m.programs = { ...m.programs, [unit]: program }
   m.properties = { ...m.properties, [unit]: { LoadState: 'loaded', MainPID } }
   put(m, `user ${program.user}`, [])
+  put(m, `enabled ${unit}`, [])
   startProgram(m, unit)
 }
 
@@ -93,9 +140,27 @@ const running = (m: ClientMachine) =>
     isActive(m, unit) ? { ...program, unit, pid: m.properties![unit]!['MainPID'] } : [],
   )
 
+/** The answer to `start_probe NUMBER COMMAND…`. */
+const probeOutput = (m: ClientMachine, [, number, name, unit]: string[]) => {
+  const error =
+    name === 'stays_up' ? m.programs![unit!]!.keepsCrashing && 'crash' : (m.checkError ?? rejection(m))
+  return error ? `${number} exit 1\n${number} line ${error}` : `${number} exit 0`
+}
+
 /** The output of a script that reads a node. */
 export const nodeOutput = (m: ClientMachine, script: string): string | undefined => {
   const [name, ...words] = script.replace(/^ignore_missing /, '').split(' ')
+  if (name === 'start_probe')
+    return simpleCommands(script)
+      .flatMap(command => (command[0] === name ? probeOutput(m, command) : []))
+      .join('\n')
+  if (name === 'is_young') return ''
+  const [, properties, unit] = /^systemctl show -p (\S+) -- (\S+)$/.exec(script) ?? []
+  if (unit && m.programs?.[unit])
+    return properties!
+      .split(',')
+      .map(property => `${property}=${m.properties![unit]![property] ?? ''}`)
+      .join('\n')
   if (name === 'describe_programs')
     return running(m)
       .filter(program => program.name === words[0])
@@ -133,6 +198,7 @@ export const NODE_FUNCTIONS: ShellFunctions = {
     Object.values(UNITS).map(unit => [`systemctl restart ${unit}`, (m: Machine) => startProgram(m, unit)]),
   ),
   can_read: () => {},
-  wait_stable: rejection,
-  retry_for: rejection,
+  wait_stable: (m: ClientMachine, [unit]) =>
+    m.programs?.[unit!]?.keepsCrashing ? `${unit} does not stay up` : rejection(m),
+  retry_for: (m: ClientMachine) => m.checkError ?? rejection(m),
 }

@@ -1,5 +1,8 @@
 import { dirname, relative } from 'node:path'
-import { type Problem, refused, stopIf, unlessInterrupted } from '../../../../lib/errors/problem.ts'
+import { EXIT } from '../../../../lib/errors/exit-codes.ts'
+import { Problem, refused, stopIf, unlessInterrupted } from '../../../../lib/errors/problem.ts'
+import { isFailedRead } from '../../../../lib/ssh/read-error.ts'
+import type { Change } from '../../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../../lib/steps/rolling-restart.ts'
 import { sh } from '../../../../lib/steps/script.ts'
@@ -8,7 +11,8 @@ import { stateDirectory } from '../../inventory/paths.ts'
 import { type ClientFolder, clientFolders, hasNodes } from '../access.ts'
 import { programOf } from '../programs/index.ts'
 import { NEEDS_ADOPT, usesOtherEtcd } from './endpoints.ts'
-import type { Delivery, NodeState, Process } from './layout.ts'
+import { probeNodes, readHealth } from './health.ts'
+import type { Delivery, Layout, NodeState, Process } from './layout.ts'
 import { missingUser } from './login.ts'
 import { retiredNode } from './record.ts'
 import { cannotWrite, changeOf, writerOf } from './write.ts'
@@ -33,17 +37,20 @@ const reasonToRestart = async (node: Host, process: Process, changed: string[], 
   return newer ? 'it has started before its files were written' : undefined
 }
 
-/** @throws Problem if the node cannot be read, or if it could not take a delivery now */
-export const readDelivery = async (node: Host, folder: ClientFolder): Promise<Delivery> => {
+async function compare(
+  node: Host,
+  folder: ClientFolder,
+  layout: Layout,
+  isResumed: boolean,
+): Promise<Delivery> {
   const rollback = rollbackName(node.cluster, folder)
-  const isResumed = await hasUnverifiedChange(node, rollback)
-  const layout = await programOf(folder).layout!(node, folder, isResumed)
+  const { adoptsClients } = node.cluster.runState
   const { files, processes } = layout
   const [writers, other] = await Promise.all([
     Promise.all(files.map(one => writerOf(node, one, layout.user))),
     usesOtherEtcd(node, folder, layout.endpoints),
   ])
-  if (other && !(other.kind === NEEDS_ADOPT && node.cluster.runState.adoptsClients)) throw other
+  if (other && !(other.kind === NEEDS_ADOPT && adoptsClients)) throw other
   const [ofFiles] = await Promise.all([
     Promise.all(files.map((one, at) => changeOf(node, one, writers[at], rollback))),
     stopIf(
@@ -53,12 +60,14 @@ export const readDelivery = async (node: Host, folder: ClientFolder): Promise<De
   ])
   const written = files.flatMap(({ path }, at) => (ofFiles[at]?.isNew ? path : []))
   const reasons = await Promise.all(processes.map(one => reasonToRestart(node, one, written, isResumed)))
-  const changes = [
+  const changes: Change[] = [
     ...ofFiles.flatMap(change => change ?? []),
     ...processes.flatMap(({ name }, at) =>
       reasons[at] ? { resource: `process ${name}`, how: `restart: ${reasons[at]}`, restarts: true } : [],
     ),
   ]
+  if (!adoptsClients)
+    await stopIf(changes.map(one => !node.wouldChange(one.resource) && one.refusalWithoutAdopt))
   if (changes.length || isResumed) await stopIf(missingUser(node.cluster, folder))
   return {
     ...layout,
@@ -66,6 +75,12 @@ export const readDelivery = async (node: Host, folder: ClientFolder): Promise<De
     ownPaths: files.flatMap(({ path }, at) => (ofFiles[at] && writers[at] === 'root' ? path : [])),
     restarts: processes.filter((_, at) => reasons[at]),
   }
+}
+
+/** @throws Problem if the node cannot be read, or if it could not take a delivery now */
+export const readDelivery = async (node: Host, folder: ClientFolder): Promise<Delivery> => {
+  const isResumed = await hasUnverifiedChange(node, rollbackName(node.cluster, folder))
+  return compare(node, folder, await programOf(folder).layout!(node, folder, isResumed), isResumed)
 }
 
 /** The problem of a node as a value, so that it stops no other work. @throws Problem exit 130 after Ctrl-C */
@@ -79,33 +94,43 @@ export const problemOf = (error: unknown, node: Host, { user, path }: ClientFold
   })
 }
 
-export const readNode = async (node: Host, folder: ClientFolder): Promise<NodeState> => {
-  let isResumed: boolean | undefined
+/** `layout` is also there for a node that cannot take files. */
+const readState = async (node: Host, folder: ClientFolder): Promise<[NodeState, Layout?]> => {
+  const state: NodeState = { node, folder, condition: 'unknown', faults: [] }
   try {
-    await stopIf(retiredNode(node, folder))
-    isResumed = await hasUnverifiedChange(node, rollbackName(node.cluster, folder))
-    const delivery = await readDelivery(node, folder)
-    const condition = delivery.leftToDo?.level === 'warn' ? 'new' : delivery.isDown ? 'stopped' : 'works'
-    return { node, folder, condition, faults: [], isResumed, delivery }
+    const retired = retiredNode(node, folder)
+    if (retired) return [{ ...state, condition: 'broken', problem: retired }]
+    state.isResumed = await hasUnverifiedChange(node, rollbackName(node.cluster, folder))
+    const layout = await programOf(folder).layout!(node, folder, state.isResumed)
+    const [health, delivery] = await Promise.all([
+      readHealth(node, folder, layout),
+      compare(node, folder, layout, state.isResumed).catch(error => problemOf(error, node, folder)),
+    ])
+    if (!(delivery instanceof Problem)) return [{ ...state, ...health, delivery }, layout]
+    if (delivery.exit === EXIT.unreachable || isFailedRead(delivery)) throw delivery
+    return [{ ...state, ...health, problem: delivery }, layout]
   } catch (error) {
-    return {
-      node,
-      folder,
-      condition: 'unknown',
-      faults: [],
-      isResumed,
-      problem: problemOf(error, node, folder),
-    }
+    return [{ ...state, problem: problemOf(error, node, folder) }]
   }
 }
 
-/** Logs in to the nodes of these folders, and reads them. */
-export const readNodes = (cluster: Cluster, folders = foldersWithNodes(cluster)): Promise<NodeState[]> =>
-  Promise.all(
+export const readNode = async (node: Host, folder: ClientFolder): Promise<NodeState> =>
+  (await readState(node, folder))[0]
+
+/** Logs in to the nodes of these folders, and reads them. `runsChecks` can take 35 s if a client fails: see `probeNodes`. */
+export async function readNodes(
+  cluster: Cluster,
+  folders = foldersWithNodes(cluster),
+  { runsChecks = false } = {},
+): Promise<NodeState[]> {
+  const all = await Promise.all(
     folders.flatMap(folder =>
-      nodeSpecs(cluster, folder.access).map(async spec => readNode(await cluster.visit(spec), folder)),
+      nodeSpecs(cluster, folder.access).map(async spec => readState(await cluster.visit(spec), folder)),
     ),
   )
+  if (runsChecks) await probeNodes(all)
+  return all.map(([state]) => state)
+}
 
 /** Whether a run has work on this node. */
 export const isOutdated = ({ delivery, isResumed }: NodeState): boolean =>

@@ -49,6 +49,14 @@ export type Layout = {
   files: NodeFile[]
   /** In the order of their restarts. */
   processes: Process[]
+  /** The client's own unit, which shows its condition. */
+  unit?: string
+  /** For a client without a unit. The default is `works`. */
+  condition?: Condition
+  /** The units of other programs that use the client's files. */
+  watchers?: string[]
+  /** For status: a command that tests the client once, within 11 s. */
+  probe?: string[]
   /** Tests the files, without the running client. */
   test?: Script
   /** Tests the running client, for up to so many seconds. */
@@ -96,7 +104,7 @@ export type NodeState = {
   node: Host
   folder: ClientFolder
   condition: Condition
-  /** What fails on the node: a unit, or the client's check. */
+  /** What fails on the node: an enabled unit, or the client's check. */
   faults: Problem[]
   /** A run was killed before it had verified this node. */
   isResumed?: boolean

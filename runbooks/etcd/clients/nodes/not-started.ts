@@ -4,6 +4,7 @@ import { sh } from '../../../../lib/steps/script.ts'
 import { inspect, serving } from '../../cluster/state.ts'
 import { LOGIN } from '../../inventory/formats.ts'
 import type { ClientFolder } from '../access.ts'
+import type { Condition } from './layout.ts'
 import { unknownLayout } from './processes.ts'
 
 // etcd comes before its clients. So a client that has no keys yet need not run, and need not be installed.
@@ -26,6 +27,9 @@ export const notRunning = async (node: Host, folder: ClientFolder, message: stri
   (await isUnused(node.cluster, folder))
     ? warning(message, { next: [`${how}. Then let a run verify it:`, runbookCommand('all')] })
     : refused(message, { next: `${how}. Then run the same command again` })
+
+/** For the result of `notRunning`. A client that has keys may run in a way that the run does not find. */
+export const conditionIfAbsent = ({ level }: Problem): Condition => (level === 'warn' ? 'new' : 'unknown')
 
 /** @throws Problem exit 5 if the client may run: a slip in the inventory must not change a working node */
 export const notInstalled = async (node: Host, folder: ClientFolder, message: string): Promise<Problem> => {

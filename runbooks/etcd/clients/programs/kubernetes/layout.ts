@@ -9,7 +9,7 @@ import { inDirectory, type Places, tlsFiles } from '../../installed-files.ts'
 import { areCurrent, areOrWereOwn, areOwn } from '../../nodes/endpoints.ts'
 import { folderFiles, folderText, otherUse, requireNoOtherUse } from '../../nodes/files.ts'
 import type { Layout, LayoutOf, NodeFile, NodeState } from '../../nodes/layout.ts'
-import { notRunning } from '../../nodes/not-started.ts'
+import { conditionIfAbsent, notRunning } from '../../nodes/not-started.ts'
 import { unknownLayout } from '../../nodes/processes.ts'
 import { settingsFile } from '../../nodes/settings.ts'
 import { type Apiserver, fileInFlag, findApiserver, readyzOf } from './apiserver.ts'
@@ -97,13 +97,15 @@ async function withoutApiserver(node: Host, folder: ClientFolder): Promise<Layou
     ? `run kubespray with ${path}/kubespray.yml: its files are in ${KUBESPRAY_DIRECTORY}. For kubeadm or k0s, install that program first, and run all.ts again`
     : `start it as ${path}/README.md shows. Its certificates are installed`
   const places = isEmpty ? inDirectory(folder, KUBESPRAY_DIRECTORY, 'root') : PLACES
+  const leftToDo = await notRunning(node, folder, message, how)
   return {
     user: 'root',
     files: await atPlaces(node, folder, places),
     processes: [],
     endpoints: [],
     isDown: true,
-    leftToDo: await notRunning(node, folder, message, how),
+    condition: conditionIfAbsent(leftToDo),
+    leftToDo,
   }
 }
 
@@ -227,6 +229,9 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
           },
         ]
       : [],
+    unit,
+    condition: isStopped ? 'stopped' : process ? 'works' : 'broken',
+    probe: isDown && !isStopped ? ['is_ready', ...readyz] : undefined,
     test: sh`can_read ${owner.user} ${files.map(({ path }) => path)}`,
     // With other flags, the process does not use the new files yet.
     check:

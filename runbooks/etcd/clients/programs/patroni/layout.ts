@@ -13,12 +13,12 @@ import { areCurrent, entriesIn } from '../../nodes/endpoints.ts'
 import { folderFiles, folderText, requireNoOtherUse } from '../../nodes/files.ts'
 import type { Layout, LayoutOf } from '../../nodes/layout.ts'
 import { passwordNotSet, readAuth, usableLogin } from '../../nodes/login.ts'
-import { notRunning, ownerOfKey } from '../../nodes/not-started.ts'
+import { conditionIfAbsent, notRunning, ownerOfKey } from '../../nodes/not-started.ts'
 import { findPrograms, unitProcess, unknownLayout } from '../../nodes/processes.ts'
 import { asValues, type Edits, editYaml, settingsFile } from '../../nodes/settings.ts'
 import { findPatroniOn, nodeStateFile, readPostgres } from './find.ts'
 import { type PatroniKeys, readPatroniKeys } from './keys.ts'
-import { notPaused, pausePatroni } from './pause.ts'
+import { cannotPause, notPaused, pausePatroni } from './pause.ts'
 import { vipManagerFile } from './vip-manager.ts'
 
 // Patroni reads its certificates for each connection. It needs a restart only for new settings under `etcd3`.
@@ -36,13 +36,15 @@ const withoutPatroni = async (node: Host, folder: ClientFolder): Promise<Layout>
   const message = `Patroni does not run on ${node.name}, as the main process of a unit`
   const [path] = folderPaths(node.cluster, [folder])
   const how = `add ${path}/patroni.yml to Patroni's settings, and start it. Its certificates are installed`
+  const leftToDo = missing ?? (await notRunning(node, folder, message, how))
   return {
     user: owner.user,
     files: await folderFiles(node, folder, files, owner),
     processes: [],
     endpoints: [],
     isDown: true,
-    leftToDo: missing ?? (await notRunning(node, folder, message, how)),
+    condition: conditionIfAbsent(leftToDo),
+    leftToDo,
   }
 }
 
@@ -94,7 +96,8 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   ])
   const watchers = await Promise.all([
     ...vipManagers.map((one, at) => watcher(one.unit, ofVipManagers[at]!.path)),
-    ...confd.map(one => watcher(one.unit!)),
+    // A confd that does not run has no record. Autobase gives its unit this name.
+    ...(confd.length ? confd.map(one => one.unit!) : ['confd.service']).map(unit => watcher(unit)),
   ])
   const isLoaded =
     !hasStamp &&
@@ -127,6 +130,8 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
       },
       ...watchers,
     ].flatMap(one => one ?? []),
+    unit,
+    watchers: watchers.flatMap(one => one?.name ?? []),
     // A new connection, with the new files and settings.
     test: sh`
       can_read ${user} ${[...paths, settings.path]}
@@ -140,12 +145,20 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
       // Without a leader, the first node that reaches etcd can become the primary.
       return leader ? String(leader.value) === name : postgres.hasUpstream
     },
+    restartObstacle: async () =>
+      !reloads && (process?.pid || isResumed) && (await needsPauseAt(cluster, prefix, postgres.runsPostgres))
+        ? cannotPause(cluster, prefix)
+        : undefined,
     beforeRestarts: async (run, restarts, _others, isUrgent) =>
       !reloads && restarts.some(one => one.name === unit)
         ? pauseForRestart(run, prefix, name, postgres, isUrgent)
         : {},
   }
 }
+
+/** A new cluster waits for etcd, and has nothing to protect. */
+const needsPauseAt = async (cluster: Cluster, prefix: string, runsPostgres: boolean) =>
+  runsPostgres || (await readPatroniKeys(cluster, prefix)).isInitialized
 
 /** Returns the checks before and after the restart of this node's Patroni. */
 async function pauseForRestart(
@@ -156,8 +169,7 @@ async function pauseForRestart(
   isUrgent: boolean,
 ): Promise<Partial<Service>> {
   const { cluster, options } = run
-  // A new cluster waits for etcd, and has nothing to protect.
-  const needsPause = runsPostgres || (await readPatroniKeys(cluster, prefix)).isInitialized
+  const needsPause = await needsPauseAt(cluster, prefix, runsPostgres)
   const only = isUrgent ? name : undefined
   if (needsPause) await pausePatroni(run, prefix, { only })
   const before = await readPatroniKeys(cluster, prefix)

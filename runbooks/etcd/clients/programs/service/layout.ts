@@ -55,6 +55,8 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     passwordFile: ofFolder.includes('ETCDCTL_USER=') && password.path,
   })
   const isStopped = absent || (process && !process.pid && !process.isCrashing && !isResumed)
+  const oneTry = check ? ['timeout', '-vk', '1', '10', 'sh', '-c', check] : undefined
+  const isDown = Boolean(absent || (process && !process.pid))
   const failure = `the check of ${folder.user} fails`
   return {
     user,
@@ -65,13 +67,13 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
       isUnmanaged: file.keepsCopy,
     })),
     processes: process && !absent ? [process] : [],
+    unit: process?.name,
+    condition: absent && 'new',
+    probe: isDown ? undefined : oneTry,
     test: sh`can_read ${user} ${paths}`,
-    check:
-      check && !isStopped
-        ? seconds => sh`retry_for ${seconds} ${failure} timeout -vk 1 10 sh -c ${check}`
-        : undefined,
+    check: oneTry && !isStopped ? seconds => sh`retry_for ${seconds} ${failure} ${oneTry}` : undefined,
     endpoints: endpointsIn(variables)?.split(',') ?? [],
-    isDown: Boolean(absent || (process && !process.pid)),
+    isDown,
     leftToDo: current !== false && !login ? passwordNotSet(folder) : absent,
   }
 }
