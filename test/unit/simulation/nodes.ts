@@ -108,7 +108,7 @@ export const rejection = (m: ClientMachine) =>
 export const addProgram = (m: ClientMachine, unit: string, program: Program) => {
   const MainPID = String(100 + Object.keys(m.programs ?? {}).length)
   m.programs = { ...m.programs, [unit]: program }
-  m.properties = { ...m.properties, [unit]: { LoadState: 'loaded', MainPID } }
+  m.properties = { ...m.properties, [unit]: { LoadState: 'loaded', MainPID, User: program.user } }
   put(m, `user ${program.user}`, [])
   put(m, `enabled ${unit}`, [])
   startProgram(m, unit)
@@ -198,6 +198,10 @@ export const NODE_FUNCTIONS: ShellFunctions = {
     Object.values(UNITS).map(unit => [`systemctl restart ${unit}`, (m: Machine) => startProgram(m, unit)]),
   ),
   can_read: () => {},
+  backdate_as: () => {},
+  remove_with_copies: (m, [, path]) => {
+    for (const name of [path!, `${path}.before`]) m.files.delete(name)
+  },
   wait_stable: (m: ClientMachine, [unit]) =>
     m.programs?.[unit!]?.keepsCrashing ? `${unit} does not stay up` : rejection(m),
   retry_for: (m: ClientMachine) => m.checkError ?? rejection(m),

@@ -143,8 +143,7 @@ postgresql:
     [`systemctl kill ${UNITS.patroni}`]: m => {
       m.programs![UNITS.patroni]!.loaded![PATRONI_FILE] = m.files.get(PATRONI_FILE)!.text
     },
-    // patronictl list
-    runuser: m => rejection(m) ?? (loginIn(m.files.get(PATRONI_FILE)?.text) ? undefined : 'Etcd3Error'),
+    list_patroni: m => rejection(m) ?? (loginIn(m.files.get(PATRONI_FILE)?.text) ? undefined : 'Etcd3Error'),
   }
   const functions: ShellFunctions = Object.fromEntries(
     Object.entries(commands).map(([name, command]) => [

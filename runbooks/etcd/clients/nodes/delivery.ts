@@ -4,6 +4,7 @@ import { Problem, refused, stopIf, unlessInterrupted } from '../../../../lib/err
 import { isFailedRead } from '../../../../lib/ssh/read-error.ts'
 import type { Change } from '../../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../../lib/steps/host.ts'
+import { KEPT_CHANGE } from '../../../../lib/steps/rollback.ts'
 import { hasUnverifiedChange } from '../../../../lib/steps/rolling-restart.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { type ClusterSpec, nodeSpecs } from '../../inventory/cluster.ts'
@@ -11,11 +12,11 @@ import { stateDirectory } from '../../inventory/paths.ts'
 import { type ClientFolder, clientFolders, hasNodes } from '../access.ts'
 import { programOf } from '../programs/index.ts'
 import { NEEDS_ADOPT, usesOtherEtcd } from './endpoints.ts'
-import { probeNodes, readHealth } from './health.ts'
+import { ownerAdvice, probeNodes, readHealth } from './health.ts'
 import type { Delivery, Layout, NodeState, Process } from './layout.ts'
 import { missingUser } from './login.ts'
 import { retiredNode } from './record.ts'
-import { cannotWrite, changeOf, writerOf } from './write.ts'
+import { cannotWrite, changeOf, removalOf, writerOf } from './write.ts'
 
 // Compares each node of a client with its folder. Only a node shows which files it has.
 
@@ -45,7 +46,7 @@ async function compare(
 ): Promise<Delivery> {
   const rollback = rollbackName(node.cluster, folder)
   const { adoptsClients } = node.cluster.runState
-  const { files, processes } = layout
+  const { files, processes, leftover } = layout
   const [writers, other] = await Promise.all([
     Promise.all(files.map(one => writerOf(node, one, layout.user))),
     usesOtherEtcd(node, folder, layout.endpoints),
@@ -59,9 +60,13 @@ async function compare(
     ),
   ])
   const written = files.flatMap(({ path }, at) => (ofFiles[at]?.isNew ? path : []))
-  const reasons = await Promise.all(processes.map(one => reasonToRestart(node, one, written, isResumed)))
+  const [removal, ...reasons] = await Promise.all([
+    // A rollback brings back the files that name it.
+    leftover && removalOf(node, leftover, writers[1]!, written.length || isResumed ? rollback : undefined),
+    ...processes.map(one => reasonToRestart(node, one, written, isResumed)),
+  ])
   const changes: Change[] = [
-    ...ofFiles.flatMap(change => change ?? []),
+    ...[...ofFiles, removal].flatMap(change => change || []),
     ...processes.flatMap(({ name }, at) =>
       reasons[at] ? { resource: `process ${name}`, how: `restart: ${reasons[at]}`, restarts: true } : [],
     ),
@@ -72,7 +77,10 @@ async function compare(
   return {
     ...layout,
     changes,
-    ownPaths: files.flatMap(({ path }, at) => (ofFiles[at] && writers[at] === 'root' ? path : [])),
+    ownPaths: [
+      ...files.flatMap(({ path }, at) => (ofFiles[at] && writers[at] === 'root' ? path : [])),
+      ...(removal && writers[1] === 'root' ? [leftover!] : []),
+    ],
     restarts: processes.filter((_, at) => reasons[at]),
   }
 }
@@ -84,9 +92,11 @@ export const readDelivery = async (node: Host, folder: ClientFolder): Promise<De
 }
 
 /** The problem of a node as a value, so that it stops no other work. @throws Problem exit 130 after Ctrl-C */
-export const problemOf = (error: unknown, node: Host, { user, path }: ClientFolder): Problem => {
+export const problemOf = (error: unknown, node: Host, folder: ClientFolder): Problem => {
   const problem = unlessInterrupted(error)
+  if (problem.kind === KEPT_CHANGE) problem.details.next = [problem.details.next, ownerAdvice(folder)]
   if (problem.kind !== 'unknown-layout') return problem
+  const { user, path } = folder
   const readme = `${relative(node.cluster.inventory.directory, path)}/README.md`
   return refused(`Cannot deliver the files of ${user} to ${node.name}`, {
     because: problem.details.because,

@@ -47,6 +47,8 @@ export type Layout = {
   user: string
   /** The second file is the certificate. */
   files: NodeFile[]
+  /** A temporary file of an earlier delivery, next to the certificate. It is removed with its copies. */
+  leftover?: string
   /** In the order of their restarts. */
   processes: Process[]
   /** The client's own unit, which shows its condition. */

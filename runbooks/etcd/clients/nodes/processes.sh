@@ -103,3 +103,14 @@ addresses_if_open() { # HOST PORT: prints `open` and the addresses of HOST, if i
   echo open
   getent ahosts "$1" | cut -d ' ' -f 1
 }
+
+# Shown as: remove $2 and its copies, as the user $1
+remove_with_copies() { # USER PATH
+  # shellcheck disable=SC2016 # expands in the inner shell
+  runuser -u "$1" -- sh -c 'rm -f "${1%/*}/.${1##*/}".new "${1%/*}/.${1##*/}".old "$1".before.* "$1.before" "$1" && sync "${1%/*}"' - "$2" </dev/null
+}
+
+# Shown as: set the time of $2 back to $3, as the user $1
+backdate_as() { # USER PATH SECONDS
+  runuser -u "$1" -- touch -c -d "@$3" "$2" </dev/null
+}

@@ -1,6 +1,7 @@
-import { dirname } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { failed, type Problem, refused } from '../../../../lib/errors/problem.ts'
 import { attributes, file, sha256, unmanagedFile } from '../../../../lib/resources/files.ts'
+import { INTEGER } from '../../../../lib/steps/answers.ts'
 import type { Change } from '../../../../lib/steps/ensure.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh, upload } from '../../../../lib/steps/script.ts'
@@ -69,14 +70,19 @@ export async function changeOf(node: Host, wanted: NodeFile, writer = 'root', ro
   const isRight =
     found && (!isPrivate({ mode }) || (isPrivate(found) && [owner, writer].includes(found.owner)))
   if (writer !== 'root' && !isNew && isRight) return
+  const isSame = (name: string, wanted: string) =>
+    name === wanted || (name === 'UNKNOWN' && INTEGER.test(wanted))
+  if (!isNew && found?.mode === mode && isSame(found.owner, owner) && isSame(found.group, group)) return
   const asRoot = sh`
     ${keepsBefore ? sh`keep_before ${path}` : []}
     ${change.script!}
     ${isLoaded ? sh`touch -d 2000-01-01 ${path}` : []}`
+  // Only a new file can have another owner. With its old time, it causes no restart.
   const asWriter = sh`
-    keep_old_as ${rollback} ${writer} ${path} ${found?.sha256 ?? 'none'}
+    ${isNew ? sh`keep_old_as ${rollback} ${writer} ${path} ${found?.sha256 ?? 'none'}` : []}
     ${keepsBefore ? sh`keep_before_as ${writer} ${path}` : []}
-    put_file_as ${writer} ${path} ${mode} ${group} ${upload(content)}`
+    put_file_as ${writer} ${path} ${mode} ${group} ${upload(content)}
+    ${isNew ? [] : sh`backdate_as ${writer} ${path} ${found!.modified}`}`
   return {
     resource: change.resource,
     how: wanted.how ?? (!found ? 'create' : isNew ? 'update' : 'correct its owner and mode'),
@@ -85,7 +91,22 @@ export async function changeOf(node: Host, wanted: NodeFile, writer = 'root', ro
       found && isNew && isUnmanaged
         ? unmanagedFile(node, `${path} is not a copy from the client's folder`)
         : undefined,
-    restarts: true,
+    restarts: isNew,
     isNew: isNew && !isLoaded,
   } satisfies Change & { isNew: boolean }
+}
+
+/** Undefined if the node has neither this file nor a copy. With `rollback`, another writer than root keeps the file for that. */
+export async function removalOf(node: Host, path: string, writer: string, rollback?: string) {
+  const names = [path, `${path}.before`, `${dirname(path)}/.${basename(path)}.new`]
+  const [found, ...copies] = await Promise.all(names.map(name => node.file(name)))
+  if (!found && !copies.some(Boolean)) return
+  const isKept = rollback && writer !== 'root' && found?.owner === writer && found.sha256
+  return {
+    resource: `file ${path}`,
+    how: 'remove',
+    script: sh`
+      ${isKept ? sh`keep_old_as ${rollback} ${writer} ${path} ${isKept}` : []}
+      remove_with_copies ${writer} ${path}`,
+  } satisfies Change
 }

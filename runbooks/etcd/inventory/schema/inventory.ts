@@ -146,7 +146,11 @@ const access = section({
     about: 'Directory for the client’s files on its nodes. Patroni and Kubernetes need none.',
     type: persistentDirectory,
   },
-  owner: { about: 'User on the nodes that can read the key. Default: root.', type: text('a user', LOGIN) },
+  owner: {
+    about:
+      'User on the nodes that can read the key. Default: the present owner if the client works, or else User= of the unit, or else root.',
+    type: text('a user', LOGIN),
+  },
   unit: {
     about: 'Service on the nodes that restarts after its files change.',
     type: text('a service such as billing.service', SERVICE, name =>

@@ -135,7 +135,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     // A new connection, with the new files and settings.
     test: sh`
       can_read ${user} ${[...paths, settings.path]}
-      ${hasEarlyPassword ? [] : sh`runuser -u ${user} -- timeout 60 ${(await node.file(patronictl)) ? patronictl : 'patronictl'} -c ${config} list >/dev/null`}`,
+      ${hasEarlyPassword ? [] : sh`list_patroni ${user} ${(await node.file(patronictl)) ? patronictl : 'patronictl'} ${config}`}`,
     endpoints: found.endpoints,
     isDown: !process?.pid,
     leftToDo: isOn && !login ? passwordNotSet(folder) : undefined,

@@ -5,8 +5,9 @@ import { inDirectory, tlsFiles } from '../../installed-files.ts'
 import { folderFiles, folderText, readSmallFile, requireNoOtherUse } from '../../nodes/files.ts'
 import type { LayoutOf } from '../../nodes/layout.ts'
 import { passwordNotSet, usableLogin } from '../../nodes/login.ts'
-import { notInstalled, ownerOfKey } from '../../nodes/not-started.ts'
+import { notInstalled } from '../../nodes/not-started.ts'
 import { unitProcess } from '../../nodes/processes.ts'
+import { ownerOf } from './owner.ts'
 
 // The inventory has the directory, the owner, the unit and the check of a service.
 
@@ -22,8 +23,8 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   const certificates = tlsFiles(folder, places(folder))
   const environment = { name: 'etcdctl.env', path: `${directory}/etcdctl.env`, isPrivate: false }
   const password = { name: 'password', path: `${directory}/password`, isPrivate: true }
-  const [{ user, group, missing }, variables, current] = await Promise.all([
-    ownerOfKey(node, folder, places(folder).owner, certificates[2].path),
+  const [{ user, group, kept: ofKey, missing, conflict }, variables, current] = await Promise.all([
+    ownerOf(node, folder, certificates[2].path),
     readSmallFile(node, environment.path),
     usesGateway(folder.access) && readSmallFile(node, password.path),
     requireNoOtherUse(node, folder, certificates),
@@ -34,7 +35,8 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   const kept = variables?.includes(`"${secondUser(folder.user)}:`) ? secondUser(folder.user) : folder.user
   const username = login ? login.username : current === false ? folder.user : kept
   // A program can have its user name in its own settings. So `password` always belongs to that user.
-  if (username !== folder.user) password.path += '.next'
+  const temporary = `${password.path}.next`
+  if (username !== folder.user) password.path = temporary
   const installed = [...certificates, environment, ...(login ? [password] : [])]
   const paths = installed.map(({ path }) => path)
   const [files, process] = await Promise.all([
@@ -64,8 +66,10 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     files: files.map(file => ({
       ...file,
       ...(file.path === environment.path && { content }),
+      ...(file.owner && ofKey),
       isUnmanaged: file.keepsCopy,
     })),
+    leftover: username === folder.user ? temporary : undefined,
     processes: process && !absent ? [process] : [],
     unit: process?.name,
     condition: absent && 'new',
@@ -74,6 +78,6 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     check: oneTry && !isStopped ? seconds => sh`retry_for ${seconds} ${failure} ${oneTry}` : undefined,
     endpoints: endpointsIn(variables)?.split(',') ?? [],
     isDown,
-    leftToDo: current !== false && !login ? passwordNotSet(folder) : absent,
+    leftToDo: current !== false && !login ? passwordNotSet(folder) : (absent ?? conflict),
   }
 }
