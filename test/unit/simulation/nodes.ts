@@ -155,6 +155,8 @@ export const nodeOutput = (m: ClientMachine, script: string): string | undefined
       .flatMap(command => (command[0] === name ? probeOutput(m, command) : []))
       .join('\n')
   if (name === 'is_young') return ''
+  if (script.startsWith("stat -c '%u %g'")) return '1000 1000'
+  if (script.startsWith('id -un -- ')) return 'billing'
   const [, properties, unit] = /^systemctl show -p (\S+) -- (\S+)$/.exec(script) ?? []
   if (unit && m.programs?.[unit])
     return properties!

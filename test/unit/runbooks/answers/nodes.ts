@@ -1,9 +1,13 @@
 import { rmSync } from 'node:fs'
+import { warning } from '../../../../lib/errors/problem.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
+import { readNodes } from '../../../../runbooks/etcd/clients/nodes/delivery.ts'
+import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import type { Settings } from '../../../reliability/features/world.ts'
 import { addPod, type PodMachine } from '../../simulation/kubelet.ts'
-import { addApiserver, writeFile } from '../../simulation/nodes.ts'
+import { addApiserver, crashUnit, failUnit, UNITS, writeFile } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
-import { ACCESS, type Site, siteAt } from '../nodes/fixture.ts'
+import { ACCESS, SETTINGS, type Site, siteAt } from '../nodes/fixture.ts'
 import type { Scenario } from './replay.ts'
 
 // The scenarios in which the nodes of clients answer.
@@ -52,6 +56,26 @@ export const NODE_SCENARIOS = {
   '12-rotate-certificates without the keys of the CAs': on('12-rotate-certificates --ca', s =>
     ['client-ca.key', 'client-ca.crt', 'peer-ca.key', 'peer-ca.crt'].map(name => rmSync(s.local(name))),
   ),
+  'a delivery without an owner': on(
+    ACCESS,
+    s => {
+      crashUnit(s.on('app1'), UNITS.billing, { isUp: true })
+      s.on('app1').properties![UNITS.billing]!['User'] = '1000'
+      writeFile(s.on('app2'), '/etc/billing/etcd/billing.key', 'old', '0600', 'UNKNOWN', 'UNKNOWN')
+    },
+    { 'access.billing': { ...(SETTINGS['access.billing'] as object), owner: undefined } },
+  ),
+  'the checks of broken clients': async (): Promise<Scenario> => {
+    const s = await siteAt()
+    crashUnit(s.on('app1'), UNITS.billing, { isUp: true })
+    failUnit(s.on('app2'))
+    const reportFaults = async ({ cluster, report }: Run) => {
+      for (const { faults } of await readNodes(cluster, undefined, { runsChecks: true }))
+        await report(faults.map(({ message, details }) => warning(message, details)))
+    }
+    const run = () => s.w.run(reportFaults, [], forRun(s.inventory(SETTINGS)))
+    return { w: { ...s.w, savepoint: s.savepointOfHosts }, run, folder: s.folder }
+  },
   'status with nodes': on('status', s => s.dropEndpoint()),
   '09-restore with the nodes of Patroni': on('09-restore --snapshot latest --confirm-cluster demo', s =>
     s.backUp(),

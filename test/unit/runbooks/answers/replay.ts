@@ -128,10 +128,13 @@ export const replayer = ({ w, run, folder, answers = {} }: Scenario) => {
     record: async () => {
       const reads = new Map<string, Read>()
       const callers = new Set<string>()
+      const trace = () => {
+        const frames = new Error().stack!.match(/(?<=\/)(lib|runbooks)\/[\w./-]+:\d+/g) ?? []
+        for (const frame of frames) callers.add(frame)
+      }
       const traced = <Call extends (...words: never[]) => unknown>(call: Call) =>
         ((...words: never[]) => {
-          const frames = new Error().stack!.match(/(?<=\/)(lib|runbooks)\/[\w./-]+:\d+/g) ?? []
-          for (const frame of frames) callers.add(frame)
+          trace()
           return call(...words)
         }) as Call
       w.onOpen(cluster => {
@@ -142,6 +145,7 @@ export const replayer = ({ w, run, folder, answers = {} }: Scenario) => {
             Object.assign(host, { [read]: traced(host[read]) })
       })
       const error = await play((host, query, answer) => {
+        trace() // for the `$` of a host that the run connects later
         if (query !== 'clock' && !reads.has(keyOf(query))) reads.set(keyOf(query), { host, query, answer })
         return answer
       })

@@ -62,7 +62,6 @@ describe('Without owner,', () => {
   test('a key keeps an owner that has only a number', async () => {
     const s = await siteAt()
     giveKey(s.on('app1'), 'UNKNOWN UNKNOWN 0600')
-    s.w.forge((_, query, honest) => (query.includes('%u %g') ? '1000 1001' : honest))
     assert.equal(await s.run(`${ACCESS} --dry-run`, WITHOUT_OWNER), 0)
   })
 
