@@ -104,7 +104,7 @@ reads() {
   run -0 runbook 13-client-access --yes
   [ "$(key)" = 'shop 600' ]
   works lb1
-  with_unit 'User=\nExecStart=\nExecStart=setpriv --reuid=shop --regid=shop --clear-groups shop\nRuntimeDirectoryMode=777'
+  with_unit 'User=\nLogsDirectory=\nExecStart=\nExecStart=setpriv --reuid=shop --regid=shop --clear-groups shop\nRuntimeDirectoryMode=777'
   works lb1
   run -0 runbook 13-client-access --revoke shop --yes
   [ "$(key)" = 'shop 600' ]
@@ -140,4 +140,18 @@ reads() {
   [ "$(pids)" = "$before" ]
   [ "$(key)" = 'shop 600' ]
   for node in lb1 lb2; do [ -z "$(on "$node" find $FILES /var/lib/etcd-runbooks/kept -name '*password.next*' -o -name shop.key -perm /o+r)" ]; done
+}
+
+@test 'the 30 checks of one machine run at the same time' {
+  local entries='' number
+  for number in {1..30}; do
+    entries+=", app$number: { write: [/app$number/], nodes: [$(address lb2)], directory: /etc/app$number, check: sh /root/meet $number }"
+  done
+  sed -i "/^    access:/s| }\$|$entries }|" "$INVENTORY"
+  on lb2 touch /root/meet
+  run -0 runbook 13-client-access --yes
+  # The first check passes only if the last check starts.
+  on lb2 tee /root/meet <<<'touch /run/met.$1; until [ "$(ls /run/met.* | wc -l)" = 30 ]; do sleep 0.5; done'
+  reads works
+  [ "$(grep -c "^node $(address lb2) works$" <<<"$output")" = 31 ]
 }

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import { sha256 } from '../../../lib/resources/files.ts'
-import { simpleCommands } from '../../../lib/ssh/commands.ts'
+import { wordsOf } from '../../../lib/ssh/commands.ts'
 import { type Machine, put, type ShellFunctions } from './machine.ts'
 
 // The programs of clients on simulated machines. patroni.ts has what Patroni does in etcd.
@@ -140,8 +140,9 @@ const running = (m: ClientMachine) =>
     isActive(m, unit) ? { ...program, unit, pid: m.properties![unit]!['MainPID'] } : [],
   )
 
-/** The answer to `start_probe NUMBER COMMAND…`. */
-const probeOutput = (m: ClientMachine, [, number, name, unit]: string[]) => {
+/** The answer of `run_probes` for one command line. */
+const probeOutput = (m: ClientMachine, line: string, number: number) => {
+  const [name, unit] = line.split(' ')
   const error =
     name === 'stays_up' ? m.programs![unit!]!.keepsCrashing && 'crash' : (m.checkError ?? rejection(m))
   return error ? `${number} exit 1\n${number} line ${error}` : `${number} exit 0`
@@ -150,9 +151,10 @@ const probeOutput = (m: ClientMachine, [, number, name, unit]: string[]) => {
 /** The output of a script that reads a node. */
 export const nodeOutput = (m: ClientMachine, script: string): string | undefined => {
   const [name, ...words] = script.replace(/^ignore_missing /, '').split(' ')
-  if (name === 'start_probe')
-    return simpleCommands(script)
-      .flatMap(command => (command[0] === name ? probeOutput(m, command) : []))
+  if (name === 'run_probes')
+    return wordsOf(script)!
+      .slice(1)
+      .map((line, at) => probeOutput(m, line, at))
       .join('\n')
   if (name === 'is_young') return ''
   if (script.startsWith("stat -c '%u %g'")) return '1000 1000'

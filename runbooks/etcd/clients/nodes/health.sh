@@ -7,6 +7,7 @@ is_young() { # UNIT: whether it has started in the last 30 s
   [ -L "$link" ] && [ "$(find "$link" -newermt '30 seconds ago')" ]
 }
 
+# shellcheck disable=SC2154 # read_unit_state sets them
 stays_up() { # UNIT RESTARTS: fails if it exits while it is young
   for _ in $(seq 30); do
     young=$(! is_young "$1" || echo yes)
@@ -26,21 +27,17 @@ three_tries() { # COMMAND...: prints the output of the last try
   "$@"
 }
 
-start_probe() { # NUMBER COMMAND...
-  probe=$SESSION/probe.$1
-  shift
-  (
-    "$@" >"$probe" 2>&1 && code=0 || code=$?
-    echo "$code" >"$probe.code"
-  ) </dev/null >/dev/null &
-}
-
-end_probes() { # COUNT: prints `NUMBER exit CODE` for each probe, and `NUMBER line TEXT` for the last lines of a failed probe
-  wait
-  for number in $(seq 0 $(($1 - 1))); do
-    read -r code <"$SESSION/probe.$number.code"
+run_probes() { # COMMAND_LINE...: prints `NUMBER exit CODE` for each, and `NUMBER line TEXT` for the last lines of a failure
+  number=0 pids=''
+  for line; do
+    eval "$line" >"$SESSION/probe.$number" 2>&1 </dev/null &
+    number=$((number + 1)) pids="$pids $!"
+  done
+  number=0
+  for pid in $pids; do
+    wait "$pid" && code=0 || code=$?
     printf '%s exit %s\n' "$number" "$code"
     [ "$code" = 0 ] || tail -c 2000 "$SESSION/probe.$number" | last_lines 5 | awk -v number="$number" '{ print number, "line", $0 }'
+    number=$((number + 1))
   done
-  rm "$SESSION"/probe.*
 }

@@ -4,7 +4,8 @@ import { showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Unit } from '../../../../lib/ssh/batch.ts'
 import { asWord, INTEGER } from '../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
-import { render, sh } from '../../../../lib/steps/script.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { commandLine } from '../../../../lib/util/quote.ts'
 import { linesAfter, plain } from '../../../../lib/util/text.ts'
 import type { ClientFolder } from '../access.ts'
 import type { Condition, Layout, NodeState } from './layout.ts'
@@ -122,11 +123,9 @@ async function probesOf(state: NodeState, layout?: Layout): Promise<Probe[]> {
 
 /** Returns the last lines of each probe that fails. They have a script of their own, so they use up no other read's time. */
 function runProbes(node: Host, probes: Probe[]): Promise<(string | undefined)[]> {
-  const script = sh`
-    ${probes.map(({ command }, at) => sh`start_probe ${at} ${command}`)}
-    end_probes ${probes.length}`
+  const lines = probes.map(({ command }) => commandLine(command))
   const run = async () => {
-    const { stdout } = await node.$({ timeout: TIMEOUT })`${script}`
+    const { stdout } = await node.$({ timeout: TIMEOUT })`run_probes ${lines}`
     return probes.map((_, at) => {
       const [code = ''] = linesAfter(stdout, `${at} exit `)
       if (!INTEGER.test(code))
@@ -136,7 +135,7 @@ function runProbes(node: Host, probes: Probe[]): Promise<(string | undefined)[]>
       return code === '0' ? undefined : plain(linesAfter(stdout, `${at} line `).slice(-5).join('; '))
     })
   }
-  return node.cluster.facts.derive(`probes ${node.machine} ${render(script).text}`, run)
+  return node.cluster.facts.derive(`probes ${node.machine} ${lines}`, run)
 }
 
 /** Runs the checks, and watches each unit that may keep crashing, all at the same time. It changes the states. */

@@ -100,7 +100,7 @@ describe('The condition of a node', () => {
     const s = await siteAt()
     s.turnOff('app2')
     assert.equal((await read(s, 'app2')).summary, 'unknown')
-    s.w.forge((_, query, honest) => (query.startsWith('output start_probe') ? '' : honest))
+    s.w.forge((_, query, honest) => (query.startsWith('output run_probes') ? '' : honest))
     assert.equal((await read(s, 'app1', true)).summary, 'unknown')
     s.w.failReads((_, query) => query.includes('write_obstacle'))
     assert.equal((await read(s, 'app1')).summary, 'unknown')

@@ -45,7 +45,7 @@ runs_patroni_primary() { # a PostgreSQL replica has no WAL writer
 list_patroni() { # USER PATRONICTL CONFIG
   # `kill 0` ends the process group that timeout has created.
   # shellcheck disable=SC2016 # expands in the inner shell
-  runuser -u "$1" -- timeout 60 sh -c '{ "$1" -c "$2" list >/dev/null; echo "exit $?" >&2; } 2>&1 | while IFS= read -r line; do
+  runuser -u "$1" -- timeout 60 sh -c '{ "$1" -c "$2" list >/dev/null; printf "exit %s\n" $? >&2; } 2>&1 | while IFS= read -r line; do
     printf "%s\n" "$line"
     case $line in *AuthFailed* | *"authentication failed"* | *"user name is empty"*) kill 0 ;; esac
   done' - "$2" "$3" >"$SESSION/out" 2>&1 </dev/null || :
