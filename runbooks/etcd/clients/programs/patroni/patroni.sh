@@ -40,14 +40,16 @@ runs_patroni_primary() { # a PostgreSQL replica has no WAL writer
   runs_service '/bin/patron[i]$' && runs_service '^postgres: .*walwriter'
 }
 
-# patronictl repeats a refused login forever.
+# patronictl repeats a refused login forever, if etcd's answer lacks the field `error`, as in Debian's 3.5.16. Only its log shows that.
 # Shown as: check that $2 reaches etcd with $3, as the user $1
 list_patroni() { # USER PATRONICTL CONFIG
   # `kill 0` ends the process group that timeout has created.
   # shellcheck disable=SC2016 # expands in the inner shell
-  runuser -u "$1" -- timeout 60 sh -c '{ "$1" -c "$2" list >/dev/null; printf "exit %s\n" $? >&2; } 2>&1 | while IFS= read -r line; do
-    printf "%s\n" "$line"
-    case $line in *AuthFailed* | *"authentication failed"* | *"user name is empty"*) kill 0 ;; esac
-  done' - "$2" "$3" >"$SESSION/out" 2>&1 </dev/null || :
+  runuser -u "$1" -- timeout 60 sh -c '{ PATRONI_LOG_LEVEL=INFO "$1" -c "$2" list >/dev/null; printf "exit %s\n" $?; } 2>&1 |
+    while IFS= read -r line; do
+      case ${last-}$line in *"Trying to authenticate"*"waiting on etcd") echo "etcd refuses its login" && kill 0 ;; esac
+      printf "%s\n" "$line"
+      last=$line
+    done' - "$2" "$3" >"$SESSION/out" 2>&1 </dev/null || :
   [ "$(tail -n 1 "$SESSION/out")" = 'exit 0' ] || die_with_output "patronictl does not reach etcd with $3"
 }
