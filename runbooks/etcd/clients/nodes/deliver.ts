@@ -44,6 +44,8 @@ const TIMEOUT = 600
 export type Options = {
   /** The clients whose old credentials end in any case. Their nodes are never rolled back. */
   ending?: ClientFolder[]
+  /** Those of `ending` whose old credentials etcd already refuses. A plain service gets its files on all nodes together. */
+  ended?: ClientFolder[]
   /** The clients whose running processes restart even without a change. */
   restarted?: (folder: ClientFolder) => boolean
 }
