@@ -154,13 +154,13 @@ export const report = (events: Stamped[]): string => {
         break
       case 'script':
         pending.set(
-          event.host,
+          `${event.host} ${event.step}`,
           event.commands.map(one => ({ ...event, ...one, event: 'command', exit: null })),
         )
         break
       case 'command':
         step?.commands.push(event)
-        pending.get(event.host)?.shift()
+        pending.get(`${event.host} ${event.step}`)?.shift()
         break
       case 'note':
         if (step) step.notes.push(html`<div class="note">${event.message}${nextMarkup(event.next)}</div>`)

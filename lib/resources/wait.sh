@@ -5,6 +5,7 @@
 
 pause() { # SECONDS: the write fails once the connection is gone, which ends the script and frees the lock
   printf '%s\n' "${announcement-}"
+  [ ! -e "$SESSION/gone" ] || exit 1 # a script in the background writes to a file
   announcement=''
   [ -z "${ready_unit-}" ] || is_still_up || unit_failed "$ready_unit"
   [ -z "${while_waiting-}" ] || "$while_waiting"

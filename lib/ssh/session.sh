@@ -7,6 +7,8 @@
 #   append PATH LENGTH         append the bytes that follow to a file; remove the file if that fails
 #   run DEADLINE LENGTH        run the bytes that follow as a script; answer: its stdout, "@NONCE stderr", its stderr,
 #                              "@NONCE RC BEGAN ENDED" (seconds of /proc/uptime)
+#   start JOB DEADLINE         run the script JOB/run in the background, with JOB as its session's directory; no answer,
+#                              but the files JOB.out, JOB.err and, at its end, JOB.code
 #   lock RECORD                lock the machine until this shell exits; the record describes the holder
 #   unlock                     release the lock
 #   note RECORD                replace the holder's record
@@ -18,7 +20,7 @@
 # keeps the lock, and the record of the holder starts with "gone".
 ROOT=/run/etcd-runbooks
 SESSION=$ROOT/session.$$
-watcher='' frames=0 job='' record=''
+watcher='' frames=0 job='' background='' record=''
 
 begin() {
   cd / # root may not read a home on NFS
@@ -84,6 +86,7 @@ read_body() { # LENGTH COMMAND...: the command reads exactly LENGTH bytes
 }
 
 take() { # NAME LENGTH
+  case $1 in */*) [ -d "$SESSION/${1%/*}" ] || mkdir "$SESSION/${1%/*}" || return ;; esac
   [ ! -L "$SESSION/$1" ] || rm "$SESSION/$1"
   fits_in_memory "$2" || link_to_disk "$1" || return
   read_body "$2" head -c "$2" >"$SESSION/$1"
@@ -135,6 +138,12 @@ perform() { # DEADLINE
   exit 0
 }
 
+perform_in_background() { # DIRECTORY DEADLINE
+  SESSION=$1 timeout -k 5 "$2" sh "$1/run" >"$1.out" 2>"$1.err"
+  echo $? >"$1.code"
+  rm -rf "$1"
+}
+
 ended() { # waits for the running script, and exits if it was killed before it could answer
   [ "$job" ] || return 0
   begun=$job job=''
@@ -148,7 +157,9 @@ alive() {
 
 leave() {
   trap '' HUP
-  [ -z "$job" ] || [ -z "$record" ] || hold "gone $record"
+  [ -z "$job$background" ] || [ -z "$record" ] || hold "gone $record"
+  for directory in "$SESSION"/job*/; do true 2>/dev/null >"$directory/gone"; done # see pause in wait.sh
+  for begun in $background; do wait "$begun"; done
   ended
   [ -z "$watcher" ] || kill "$watcher"
   discard "$SESSION"
@@ -167,6 +178,10 @@ serve() {
         take run "$3" || exit 1
         perform "$2" </dev/null &
         job=$!
+        ;;
+      start)
+        perform_in_background "$SESSION/$2" "$3" </dev/null >/dev/null 2>&1 &
+        background="$background $!"
         ;;
       lock)
         watched # first, so that the watchdog does not inherit the lock

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Problem } from '../errors/problem.ts'
 import type { ChangeNote, Command, Emit } from '../output/events.ts'
 import { splitCommands } from '../ssh/commands.ts'
@@ -19,7 +20,11 @@ export type ScriptCheck = (
 
 /** The only way to change a host. It records each command. In a plan, it records the commands and sends none. */
 export const commandLog = (emit: Emit) => {
-  let current: { step: string; isPlan: boolean } | undefined
+  type Change = { step: string; isPlan: boolean }
+  const running = new Set<Change>()
+  const ofCaller = new AsyncLocalStorage<Change>()
+  /** Only the turns of a shared step run at the same time. */
+  const currentChange = () => [ofCaller.getStore(), ...running].find(one => one && running.has(one))
   return {
     /** What the steps of a dry run would have changed so far. */
     planned: [] as ChangeNote[],
@@ -30,6 +35,9 @@ export const commandLog = (emit: Emit) => {
     /** The unit that a rolling restart is restarting now, by machine. */
     restarting: new Map<string, string>(),
 
+    /** The step whose turns run at the same time now, and the machine of each turn: see together.ts. */
+    shared: undefined as { title: string; machines: string[] } | undefined,
+
     /** The `checkScript` of the running runbook. */
     checkScript: undefined as ScriptCheck | undefined,
 
@@ -37,15 +45,16 @@ export const commandLog = (emit: Emit) => {
     refusal: undefined as Problem | undefined,
 
     /** Whether the running step only lists its commands, in a dry run. */
-    isPlan: () => current?.isPlan === true,
+    isPlan: () => currentChange()?.isPlan === true,
 
     /** Allows changes while `work` runs. */
     during: <T>(step: string, isPlan: boolean, work: () => Promise<T>): Promise<T> => {
-      current = { step, isPlan }
+      const change = { step, isPlan }
+      running.add(change)
       const list = (line: string) => emit({ event: 'command', host: 'here', step, command: programOf(line) })
-      return (isPlan ? skipLocalCommands(list, work) : work()).finally(() => {
-        current = undefined
-      })
+      return ofCaller
+        .run(change, () => (isPlan ? skipLocalCommands(list, work) : work()))
+        .finally(() => running.delete(change))
     },
 
     /** Returns the result with the last command that ran. `request` is called only if the script is sent. @throws Error outside of `during` */
@@ -55,6 +64,7 @@ export const commandLog = (emit: Emit) => {
       text: string,
       request: () => Promise<Request>,
     ): Promise<Result & { last?: Command }> => {
+      const current = currentChange()
       if (!current) throw new Error('host.change works only in a step that changes hosts')
       const about = { host, step: current.step }
       const commands = splitCommands(text)

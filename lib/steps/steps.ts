@@ -146,9 +146,10 @@ export const createSteps = (
         if (hosts.length) await plan(title, work)
         log.planned.push(...notes)
       } else {
-        interrupts.busy(`“${title}”`, timeout)
+        const what = `“${log.shared?.title ?? title}”`
+        interrupts.busy(what, timeout)
         await log.during(title, false, work).finally(() => hosts.length && facts.expire())
-        lastChange = `“${title}”`
+        lastChange = what
       }
       if (!temporary) changes.push(...notes)
       isPlanned ||= dryRun && !temporary

@@ -1,45 +1,27 @@
 import {
   distinct,
-  failed,
   NO_CHANGE,
   Problem,
-  runbookCommand,
   stopIf,
   unlessInterrupted,
   warning,
 } from '../../../../lib/errors/problem.ts'
-import { showLog } from '../../../../lib/ssh/arguments.ts'
 import { isFailedRead } from '../../../../lib/ssh/read-error.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import { atVeryEnd } from '../../../../lib/steps/last-step.ts'
 import { KEPT_CHANGE } from '../../../../lib/steps/rollback.ts'
-import { KEPT, type Service } from '../../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
-import { sh } from '../../../../lib/steps/script.ts'
-import { linesOf, names } from '../../../../lib/util/text.ts'
-import { inspectCertificate } from '../../pki/certificate.ts'
+import { count, linesOf, names } from '../../../../lib/util/text.ts'
 import { revokedLocally } from '../../pki/local-record.ts'
 import type { ClientFolder } from '../access.ts'
 import { programOf } from '../programs/index.ts'
-import {
-  isOutdated,
-  obstacleOf,
-  problemOf,
-  readDelivery,
-  readNode,
-  readNodes,
-  rollbackName,
-} from './delivery.ts'
-import { readSmallFile } from './files.ts'
+import { isOutdated, obstacleOf, problemOf, readNode, readNodes } from './delivery.ts'
 import type { NodeState } from './layout.ts'
+import { type Queue, roundsOf } from './rounds.ts'
+import { hasDeadCertificate, type NodeTurn, reportFailedUnits, turnOf } from './turn.ts'
 
-// Gives the nodes of a client its folder, one at a time. Only a node that works before, and fails afterwards, is rolled
-// back and stops the delivery. So bad files reach only one working node, and a broken node delays no other.
-
-/** Seconds for the check of a client, and for a client that did not work before. */
-const [CHECK_TIMEOUT, BROKEN_TIMEOUT] = [300, 30]
-/** Seconds for one node. A unit can take minutes to stop, and to start. */
-const TIMEOUT = 600
+// Gives the nodes of each client its folder, in rounds: see rounds.ts. Only a node that works before, and fails afterwards,
+// is rolled back and stops the delivery of its client. A broken node stops no other.
 
 export type Options = {
   /** The clients whose old credentials end in any case. Their nodes are never rolled back. */
@@ -50,6 +32,14 @@ export type Options = {
   restarted?: (folder: ClientFolder) => boolean
 }
 
+/** What is left undone for a client. `failures` stay for the rest of the run, which does not repeat a stopped delivery. */
+type Result = { obstacles: Problem[]; failures: Problem[]; broken: string[]; hasStopped?: boolean }
+
+type Client = Queue & { folder: ClientFolder; isEnding: boolean; result: Result }
+
+const includes = (folders: ClientFolder[] | undefined, { user }: ClientFolder): boolean =>
+  folders?.some(one => one.user === user) ?? false
+
 /** A node that a killed run has changed comes first, and a client that works comes last. */
 const rankOf = async ({ isResumed, delivery }: NodeState): Promise<number> => {
   if (isResumed) return 0
@@ -57,144 +47,103 @@ const rankOf = async ({ isResumed, delivery }: NodeState): Promise<number> => {
   return delivery?.isDown ? 1 : 2
 }
 
-/** Whether etcd refuses the certificate that a rollback would bring back, or is about to. */
-const hasDeadCertificate = async ({ node, folder, delivery, isResumed }: NodeState, revoked: Set<string>) => {
-  const { path } = delivery!.files[1]!
-  const kept =
-    isResumed && (await readSmallFile(node, `${KEPT}/${rollbackName(node.cluster, folder)}${path}`))
-  const old = inspectCertificate((kept || (await readSmallFile(node, path))) ?? '')
-  return old !== undefined && (revoked.has(old.serial) || old.notAfter < new Date())
-}
-
-async function deliverTo(run: Run, state: NodeState, mayRollBack: boolean, restartsAll = false) {
-  const { cluster } = run
-  const { node, folder, isResumed } = state
-  const { ownPaths, processes, test, check, isDown, beforeRestarts } = state.delivery!
-  const restarts = processes.filter(one => state.delivery!.restarts.includes(one) || (restartsAll && one.pid))
-  const verb = `Deliver the files of ${folder.user} to`
-  const units = restarts.map(({ name }) => name).filter(name => name.includes('.'))
-  const others = async () => (await readNodes(cluster, [folder])).filter(one => one.node.name !== node.name)
-  const checks = await beforeRestarts?.(run, restarts, others, !mayRollBack)
-
-  let worked = true
-  const service: Service = {
-    verb,
-    unit: rollbackName(cluster, folder),
-    files: ownPaths,
-    timeout: TIMEOUT,
-    isRunning: async () => true,
-    order: async hosts => hosts,
-    // The files of a killed run are the new files, so a test would not show the old state.
-    rollsBack: async () => {
-      // With credentials that have ended, `test` can hang until its timeout.
-      const before = [(mayRollBack && test) || [], check?.(0) ?? []].flat()
-      if (isResumed) return mayRollBack
-      worked =
-        !isDown && (!before.length || (await node.change({ timeout: 120, nothrow: true })`${before}`).ok)
-      return worked && mayRollBack
-    },
-    restart: () => {
-      const seconds = worked ? CHECK_TIMEOUT : BROKEN_TIMEOUT
-      return sh`${[test ?? [], restarts.map(({ restart }) => restart), check?.(seconds) ?? []].flat()}`
-    },
-    withoutRestart: {
-      onFailure: [
-        cluster.firewall.clients && ['if this node is new, open the firewall for it:', runbookCommand('all')],
-        `find the cause on ${node.name}, then run the same command again${units.length ? ':' : '.'}`,
-        units.map(unit => showLog(node, unit, 50)),
-      ],
-    },
-    ...checks,
-  }
-  // A pause can take a while, so the files are read again. An edit that needs another restart waits for the next run.
-  const resources = async () => {
-    const now = await readDelivery(node, folder)
-    const isPlanned =
-      now.restarts.every(({ name }) => restarts.some(one => one.name === name)) &&
-      now.ownPaths.every(path => ownPaths.includes(path))
-    await stopIf(
-      !isPlanned &&
-        failed(`${node.name} has changed during the delivery`, { next: 'run the same command again' }),
-    )
-    return now.changes.map(change => async () => change)
-  }
-  const mustRestart = restartsAll ? [node] : []
-  await run.rolling(`${verb} ${node.name}`, [node], resources, service, { mustRestart }).catch(error => {
-    if (error.kind === KEPT_CHANGE && !worked)
-      error.details.state += ', because its client did not work before'
-    throw error
-  })
-  for (const { name } of processes.filter(one => one.hasFailed && !restarts.includes(one)))
-    await run.report(
-      warning(`${name} on ${node.name} has its new files. It had failed before, so it is not started`, {
-        next: ['if it should run, find the cause, and start it:', showLog(node, name, 50)],
-      }),
-    )
-}
-
-/** What is left undone for a client. `failures` stay for the rest of the run, which does not repeat a stopped delivery. */
-type Result = { obstacles: Problem[]; failures: Problem[]; broken: string[]; hasStopped?: boolean }
-
-async function deliverFolder(run: Run, folder: ClientFolder, options: Options, revoked: Set<string>) {
-  const states = await readNodes(run.cluster, [folder])
-  const isEnding = options.ending?.some(({ user }) => user === folder.user) ?? false
-  const result: Result = {
-    obstacles: states.flatMap(state => obstacleOf(state) ?? []),
-    failures: [],
-    broken: [],
-  }
+async function readClient(cluster: Cluster, folder: ClientFolder, options: Options): Promise<Client> {
+  const states = await readNodes(cluster, [folder])
+  const isEnding = includes(options.ending, folder)
+  const restartsAll = options.restarted?.(folder) ?? false
   // The next node could fail in the same way as the unverified node.
-  if (!isEnding && states.some(({ isResumed, problem }) => isResumed && problem)) return result
-
-  const restartsAll = options.restarted?.(folder)
+  const isBlocked = !isEnding && states.some(({ isResumed, problem }) => isResumed && problem)
   const isDue = (state: NodeState) =>
     isOutdated(state) || (restartsAll && state.delivery?.processes.some(({ pid }) => pid))
-  const pending = states.filter(isDue)
+  const pending = isBlocked ? [] : states.filter(isDue)
   const ranks = await Promise.all(pending.map(state => rankOf(state).catch(() => 3)))
-  const order = pending.toSorted((a, b) => ranks[pending.indexOf(a)]! - ranks[pending.indexOf(b)]!)
-  for (const [at, state] of order.entries()) {
-    const { node } = state
-    let mayRollBack = !isEnding
-    try {
-      mayRollBack &&= !(await hasDeadCertificate(state, revoked))
-      await deliverTo(run, state, mayRollBack, restartsAll)
-    } catch (error) {
-      const problem = problemOf(error, node, folder)
-      if (problem.details.state === NO_CHANGE) problem.details.state = `${node.name} is unchanged`
-      result.failures.push(problem)
-      const after = node.unreachable ? undefined : await readNode(node, folder)
-      // A resumed node was not tested before. Its rollback shows whether its old files work.
-      const isBroken = problem.kind === KEPT_CHANGE || (state.isResumed && after?.isResumed)
-      if (isBroken) result.broken.push(node.name)
-      // A disk that has filled since the check is not a fault of the new files.
-      const isOwnFault = isBroken || after?.problem?.kind === 'disk'
-      if (!mayRollBack || isOwnFault) continue
-      const later = names(order.slice(at + 1).map(one => one.node))
-      problem.details.state = [problem.details.state, later && `${later} unchanged`]
-        .filter(Boolean)
-        .join('; ')
-      return { ...result, hasStopped: true }
+  return {
+    folder,
+    isEnding,
+    restartsAll,
+    isLockedOut: !folder.program && includes(options.ended, folder),
+    nodes: pending.toSorted((a, b) => ranks[pending.indexOf(a)]! - ranks[pending.indexOf(b)]!),
+    result: { obstacles: states.flatMap(state => obstacleOf(state) ?? []), failures: [], broken: [] },
+  }
+}
+
+/** One node in a round. Without a `turn`, its preparation has failed. */
+type Attempt = { client: Client; state: NodeState; mayRollBack: boolean; turn?: NodeTurn; error?: unknown }
+
+async function prepare(run: Run, client: Client, state: NodeState, revoked: Set<string>): Promise<Attempt> {
+  let mayRollBack = !client.isEnding
+  try {
+    mayRollBack &&= !(await hasDeadCertificate(state, revoked))
+    return { client, state, mayRollBack, turn: await turnOf(run, state, mayRollBack, client.restartsAll) }
+  } catch (error) {
+    return { client, state, mayRollBack, error }
+  }
+}
+
+/** Stops the delivery of the client if its new files may be the cause. */
+async function recordFailure({ client, state, mayRollBack, turn }: Attempt, error: unknown): Promise<void> {
+  const { node, folder } = state
+  const { result } = client
+  const problem = problemOf(error, node, folder)
+  // The turns on one machine share the problem of a lost connection.
+  const details = { ...problem.details }
+  if (details.state === NO_CHANGE) details.state = `${node.name} is unchanged`
+  if (problem.kind === KEPT_CHANGE && !turn?.worked())
+    details.state += ', because its client did not work before'
+  const after = node.unreachable ? undefined : await readNode(node, folder)
+  // A resumed node was not tested before. Its rollback shows whether its old files work.
+  const isBroken = problem.kind === KEPT_CHANGE || (state.isResumed && after?.isResumed)
+  if (isBroken) result.broken.push(node.name)
+  // A disk that has filled since the check is not a fault of the new files.
+  const isOwnFault = isBroken || after?.problem?.kind === 'disk'
+  if (mayRollBack && !isOwnFault) {
+    const later = names(client.nodes.splice(0).map(one => one.node))
+    details.state = [details.state, later && `${later} unchanged`].filter(Boolean).join('; ')
+    result.hasStopped = true
+  }
+  result.failures.push(new Problem(problem.exit, problem.message, { ...details, kind: problem.kind }))
+}
+
+/** `Deliver the files of billing to 10.0.0.41`, or `Deliver the files of 3 clients to 2 nodes` */
+const titleOf = (states: NodeState[]): string => {
+  const named = (all: string[], noun: string) =>
+    new Set(all).size > 1 ? count(new Set(all).size, noun) : all[0]
+  const [users, nodes] = [states.map(({ folder }) => folder.user), states.map(({ node }) => node.name)]
+  return `Deliver the files of ${named(users, 'client')} to ${named(nodes, 'node')}`
+}
+
+async function deliverInRounds(run: Run, folders: ClientFolder[], options: Options, revoked: Set<string>) {
+  const clients = await Promise.all(folders.map(folder => readClient(run.cluster, folder, options)))
+  // Each question is about one node. --adopt asks about the files that it replaces.
+  const rounds = await roundsOf(clients, run.options.confirm || run.options.adopt)
+  for (let round = rounds.next(); round.length; round = rounds.next()) {
+    const attempts = await Promise.all(round.map(({ queue, state }) => prepare(run, queue, state, revoked)))
+    const ready = attempts.filter(({ turn }) => turn)
+    const [title, turns] = [titleOf(ready.map(({ state }) => state)), ready.map(({ turn }) => turn!)]
+    const errors = turns.length ? await run.together(title, turns) : undefined
+    for (const attempt of attempts) {
+      const error = attempt.turn ? errors?.get(attempt.turn) : attempt.error
+      if (error) await recordFailure(attempt, error)
+      else {
+        rounds.passed(attempt.state)
+        await reportFailedUnits(run, attempt.state)
+      }
     }
   }
-  return result
+  return clients
 }
 
 /** An edit that needs a question comes after the files. So it can be rolled back, and never delays a certificate. */
-async function deliverInPasses(run: Run, folder: ClientFolder, options: Options, revoked: Set<string>) {
-  const { cluster } = run
-  const { askToEdit, afterDelivery } = programOf(folder)
-  const answer = cluster.runState.editsEndpoints
-  cluster.runState.editsEndpoints = false
-  let result = await deliverFolder(run, folder, options, revoked).finally(() => {
-    cluster.runState.editsEndpoints = answer
-  })
-  if (result.hasStopped || options.ending?.some(({ user }) => user === folder.user)) return result
+async function finishClient(run: Run, client: Client, revoked: Set<string>): Promise<Result> {
+  let { result } = client
+  const { askToEdit, afterDelivery } = programOf(client.folder)
+  if (result.hasStopped || client.isEnding) return result
 
-  if (await askToEdit?.(run, await readNodes(cluster, [folder]))) {
-    const edited = await deliverFolder(run, folder, {}, revoked)
-    result = { ...edited, failures: [...result.failures, ...edited.failures] }
+  const nodes = () => readNodes(run.cluster, [client.folder])
+  if (await askToEdit?.(run, await nodes())) {
+    const [edited] = await deliverInRounds(run, [client.folder], {}, revoked)
+    result = { ...edited!.result, failures: [...result.failures, ...edited!.result.failures] }
   }
-  const nodes = () => readNodes(cluster, [folder])
   const leftToDo = !result.hasStopped && (await afterDelivery?.(run, await nodes()).catch(unlessInterrupted))
   return leftToDo ? { ...result, obstacles: [...result.obstacles, leftToDo] } : result
 }
@@ -261,13 +210,24 @@ export async function deliver(run: Run, folders: ClientFolder[], options: Option
   // With nothing to do, all nodes share their round trips.
   const hasWork = (await readNodes(cluster, folders)).some(isOutdated)
   const revoked = new Set(hasWork ? revokedLocally(cluster) : [])
-  for (const folder of folders) {
-    const before = known.get(folder.user)
-    if (before?.hasStopped && !options.ending?.some(({ user }) => user === folder.user)) continue
-    const result = await deliverInPasses(run, folder, options, revoked)
-    // The steps since a failed read have left out work for its node. So it fails the run, also if this delivery has worked.
-    const earlier = before ? [...before.obstacles.filter(isFailedRead), ...before.failures] : []
-    known.set(folder.user, { ...result, failures: [...earlier, ...result.failures] })
+  const due = folders.filter(
+    folder => !known.get(folder.user)?.hasStopped || includes(options.ending, folder),
+  )
+  // Only plain services share their rounds. Patroni and Kubernetes follow, each client alone.
+  const alone = due.filter(({ program }) => program).map(folder => [folder])
+  for (const group of [due.filter(({ program }) => !program), ...alone]) {
+    const answer = cluster.runState.editsEndpoints
+    cluster.runState.editsEndpoints = false
+    const clients = await deliverInRounds(run, group, options, revoked).finally(() => {
+      cluster.runState.editsEndpoints = answer
+    })
+    for (const client of clients) {
+      const before = known.get(client.folder.user)
+      const result = await finishClient(run, client, revoked)
+      // The steps since a failed read have left out work for its node. So it fails the run, also if this delivery has worked.
+      const earlier = before ? [...before.obstacles.filter(isFailedRead), ...before.failures] : []
+      known.set(client.folder.user, { ...result, failures: [...earlier, ...result.failures] })
+    }
   }
   atVeryEnd(run, reportUndelivered)
 }
