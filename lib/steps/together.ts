@@ -46,11 +46,17 @@ export async function together(steps: Steps, title: string, turns: Turn[]): Prom
   const take = (turn: Turn, apply: Apply, confirm: () => Promise<void>) => {
     const applyInPhase: Apply = async (...words) => {
       await inPhase()
-      await apply(...words).finally(inPhase)
+      try {
+        await apply(...words)
+      } finally {
+        await inPhase()
+      }
     }
     const own: Steps = {
       ...steps,
-      step: async (_title, _hosts, body) => void (await body(applyInPhase, confirm)),
+      step: async (_title, _hosts, body) => {
+        await body(applyInPhase, confirm)
+      },
       mutate: (...words) => inPhase().then(() => steps.mutate(...words)),
     }
     return rolling(own, turn.title, [turn.host], turn.resourcesOf, turn.service, turn)

@@ -8,6 +8,7 @@ import { commitTried, version, whenEnded } from '../runner/tested-commit.ts'
 import { closeMasters } from './control-masters.ts'
 import { ensureController } from './debian.ts'
 import { HELP, optionsOf, type PartName } from './options.ts'
+import { delivery } from './parts/delivery.ts'
 import { fresh } from './parts/fresh.ts'
 import { large } from './parts/large.ts'
 import { manyKeys } from './parts/many-keys.ts'
@@ -33,6 +34,7 @@ const MEASURES: Record<PartName, Part> = {
   rtt,
   scale,
   size,
+  delivery,
   large,
   scheduled,
   keys: manyKeys,

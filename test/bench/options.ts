@@ -10,6 +10,7 @@ export const PARTS = [
   'rtt',
   'scale',
   'size',
+  'delivery',
   'large',
   'scheduled',
   'keys',

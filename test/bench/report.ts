@@ -105,6 +105,7 @@ const MADE: Record<string, (results: Results) => string> = {
   rtt: results => `${pictures(results, 'rtt')}${times(results, 'rtt')}`,
   scale: results => `${pictures(results, 'scale')}${times(results, 'scale')}`,
   size: results => times(results, 'size'),
+  delivery: results => times(results, 'delivery'),
   startup: results => times(results, 'startup'),
 }
 

@@ -119,6 +119,12 @@ export const TARGETS: Target[] = [
   { ratio: 'clients_50', means: '50 clients: times as long as without clients, all.ts or status', most: 1.3 },
   { ratio: 'clients_500', means: '500 clients: times as long as without clients, all.ts or status', most: 4 },
   { ratio: 'clients_new', means: '50 new clients: times as long as nothing to do without clients', most: 6 },
+  {
+    ratio: 'deliver_30',
+    means: 'new certificates for 30 clients with their own units: times as long as for one',
+    most: 4,
+  },
+  { ratio: 'status_checks', means: 'status with 30 checks: times as long as without checks', most: 1.5 },
   { ratio: 'size_time', means: 'ten times the size: times as long, worst runbook', most: 10 },
   { ratio: 'size_memory', means: 'ten times the size: times as much memory, worst runbook', most: 10 },
 ]
