@@ -278,3 +278,44 @@ nightly_job() { runbook 20-jobs --run renew </dev/null; }
   run -1 grep -F "$(address etcd3):2379" "$FOLDER/etcdctl.env"
   all_work
 }
+
+@test 'clients on one machine change together, each with its own rollback, and resume after a kill' {
+  apps=(app1 app2 app3 app4) entries=''
+  for app in "${apps[@]}"; do
+    on lb2 sh -ec "touch /etc/$app.start /etc/$app.check; cat >/etc/systemd/system/$app.service; systemctl start $app" \
+      <<<$'[Service]\nExecStart=/bin/sleep infinity\n'"ExecStartPre=/bin/sh /etc/$app.start"
+    entries+="$app: { write: /$app/, nodes: [$(address lb2)], directory: /etc/$app, unit: $app, check: sh /etc/$app.check }, "
+  done
+  sed -i "s|access: { |&$entries|" "$INVENTORY"
+  run -0 runbook 13-client-access --yes
+  all_due() {
+    for app in "${apps[@]}"; do
+      on lb2 cp "/etc/$app/$app.crt" "/etc/$app.old"
+      shorten_client "$app" 1800000
+    done
+  }
+  is_new() { on lb2 cat "/etc/$1/$1.crt" | cmp -s - "$FOLDER/../$1/$1.crt"; }
+
+  # The check of app2 passes only after the rollback of app3.
+  on lb2 tee /etc/app2.check <<<'cmp -s /etc/app2.old /etc/app2/app2.crt || test -e /root/rolled-back'
+  on lb2 tee /etc/app3.start <<<'cmp /etc/app3.old /etc/app3/app3.crt && touch /root/rolled-back'
+  all_due
+  run -1 runbook 05-pki
+  [[ $output == *"of app1 to $(address lb2)"*'of 3 clients to'*'app3.service does not stay up'*'is rolled back and healthy'* ]]
+  for app in app1 app2 app4; do is_new $app; done
+  on lb2 cmp /etc/app3.old /etc/app3/app3.crt
+
+  on lb2 truncate -s 0 /etc/app3.start
+  for app in app2 app4; do
+    on lb2 tee /etc/$app.check <<<"cmp -s /etc/$app.old /etc/$app/$app.crt || { touch /root/$app; false; }"
+  done
+  all_due
+  begin 05-pki
+  eventually 300 on lb2 ls /root/app2 /root/app4
+  kill_run
+  eventually 60 on lb2 sh -c '! ls -d /run/etcd-runbooks/session.*/job*'
+  on lb2 truncate -s 0 /etc/app{2,4}.check
+  run -0 runbook 05-pki --wait 5m
+  for app in "${apps[@]}"; do is_new "$app"; done
+  all_work
+}
