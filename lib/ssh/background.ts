@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { failed, Problem } from '../errors/problem.ts'
-import type { Connection } from './connection.ts'
 import type { Session } from './session.ts'
 
 // A session answers one script at a time. A script in the background writes its answer to files, which this side reads
 // again and again. So its waits delay no other script, and it needs no second login.
+
+type Query = (queries: string[]) => Promise<Map<string, unknown>>
 
 /** Milliseconds between two reads. */
 const INTERVAL = 200
@@ -12,7 +13,7 @@ const INTERVAL = 200
 const GRACE = 30
 
 /** Returns a `run` for one script with these uploads. `query` resolves a relative path in $SESSION. */
-export const backgroundScripts = (session: () => Session, query: Connection['query']) => {
+export const backgroundScripts = (session: () => Session, query: Query) => {
   let started = 0
   const queries: string[] = []
   let answers: ReturnType<typeof query> | undefined

@@ -1,3 +1,4 @@
+import { EXIT } from '../../../../lib/errors/exit-codes.ts'
 import {
   distinct,
   NO_CHANGE,
@@ -80,8 +81,12 @@ async function prepare(run: Run, client: Client, state: NodeState, revoked: Set<
   }
 }
 
-/** Stops the delivery of the client if its new files may be the cause. */
-async function recordFailure({ client, state, mayRollBack, turn }: Attempt, error: unknown): Promise<void> {
+/** Stops the delivery of the client if its new files may be the cause. `isShared`: other clients may have the same node. */
+async function recordFailure(
+  { client, state, mayRollBack, turn }: Attempt,
+  error: unknown,
+  isShared: boolean,
+): Promise<void> {
   const { node, folder } = state
   const { result } = client
   const problem = problemOf(error, node, folder)
@@ -101,7 +106,11 @@ async function recordFailure({ client, state, mayRollBack, turn }: Attempt, erro
     details.state = [details.state, later && `${later} unchanged`].filter(Boolean).join('; ')
     result.hasStopped = true
   }
-  result.failures.push(new Problem(problem.exit, problem.message, { ...details, kind: problem.kind }))
+  const subject = new RegExp(`(?<=^|^the rollback of )(?=${RegExp.escape(node.name)} )`)
+  const named = (text: string) =>
+    isShared && problem.exit === EXIT.failed ? text.replace(subject, `${folder.user} on `) : text
+  details.state &&= named(details.state)
+  result.failures.push(new Problem(problem.exit, named(problem.message), { ...details, kind: problem.kind }))
 }
 
 /** `Deliver the files of billing to 10.0.0.41`, or `Deliver the files of 3 clients to 2 nodes` */
@@ -123,7 +132,7 @@ async function deliverInRounds(run: Run, folders: ClientFolder[], options: Optio
     const errors = turns.length ? await run.together(title, turns) : undefined
     for (const attempt of attempts) {
       const error = attempt.turn ? errors?.get(attempt.turn) : attempt.error
-      if (error) await recordFailure(attempt, error)
+      if (error) await recordFailure(attempt, error, clients.length > 1)
       else {
         rounds.passed(attempt.state)
         await reportFailedUnits(run, attempt.state)

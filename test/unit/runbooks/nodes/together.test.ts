@@ -120,8 +120,14 @@ describe('A delivery to several clients', () => {
     pin('b')
     const { exit, text } = await s.fails('05-pki', RENEWAL)
     assert.deepEqual([exit, outdated()], [1, ['b:app1', 'b:app2']])
-    assert.match(text, /app1 is rolled back and healthy; app2 unchanged/)
+    assert.match(text, /^b on app1 did not accept.*b on app1 is rolled back and healthy; app2 unchanged/s)
     assert.equal(s.w.log.filter(line => line.includes('roll_back')).length, 1)
+  })
+
+  test('names each client that fails on one node', async () => {
+    for (const name of ['b', 'c']) pin(name)
+    const { text } = await s.fails('05-pki', RENEWAL)
+    assert.match(text, /^b on app1 did not accept the change: it fails\nc on app1 did not accept/)
   })
 
   test('stays with one node at a time until a node has passed', async () => {
