@@ -140,7 +140,7 @@ perform() { # DEADLINE
 
 perform_in_background() { # DIRECTORY DEADLINE
   SESSION=$1 timeout -k 5 "$2" sh "$1/run" >"$1.out" 2>"$1.err"
-  echo $? >"$1.code"
+  printf '%s\n' $? >"$1.code"
   rm -rf "$1"
 }
 

@@ -19,7 +19,7 @@ export type Queue = {
 }
 
 /** `app` for app.service and app@1.service. Clients without a unit may be replicas too, so they share the empty name. */
-const serviceOf = (unit = ''): string => unit.replace(/(@.*|\.service)$/, '')
+const serviceOf = (unit = ''): string => unit.split('@')[0]!.replace(/\.service$/, '')
 
 /** `create ca.crt`, `update .key`: the same words for the same change of any client. A bare restart also needs a pass. */
 const changesOf = ({ folder, delivery }: NodeState): string[] => [
