@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { interrupted } from '../../../../lib/errors/problem.ts'
 import { deliver, type Options } from '../../../../runbooks/etcd/clients/nodes/deliver.ts'
 import { foldersWithNodes } from '../../../../runbooks/etcd/clients/nodes/delivery.ts'
@@ -33,6 +34,11 @@ for (const { unit } of Object.values(CLIENTS))
   if (unit) NODE_FUNCTIONS[`systemctl restart ${unit}`] = m => startProgram(m, unit)
 NODE_FUNCTIONS['wait_stable'] = (m: Machine, [unit = '']) =>
   pinned.has(unit) && pinned.get(unit) !== m.files.get(certificateOf(unit[0]!))?.text ? 'it fails' : undefined
+
+/** The check of c takes longer than all others. */
+NODE_FUNCTIONS['retry_for'] = async (_, [, message]) => {
+  if (message === 'the check of c fails') for (let turn = 0; turn < 20; turn++) await setImmediate()
+}
 
 const entries = Object.entries(CLIENTS).map(([name, { nodes, unit }]) => [
   `access.${name}`,
