@@ -29,6 +29,13 @@ const changesOf = ({ folder, delivery }: NodeState): string[] => [
     .map(({ how, resource }) => `${how} ${basename(resource).replace(`${folder.user}.`, '.')}`),
 ]
 
+/** Only a restart or a check shows that the client works with its files. A change without `restarts` gets no check. */
+const isProof = (state: NodeState, restartsAll: boolean): boolean => {
+  const { check, changes } = state.delivery!
+  const isChecked = check && (state.isResumed || changes.some(({ restarts }) => restarts))
+  return Boolean(isChecked || restartsOf(state, restartsAll).length)
+}
+
 /** What a node needs for itself. `serving` protects working replicas, and `local` the files and units of its machine. */
 async function claimsOf(state: NodeState) {
   const { node, folder, delivery } = state
@@ -52,8 +59,7 @@ export async function roundsOf<Own extends Queue>(queues: Own[], isOneAtATime: b
       queue.nodes.map(async state => ({
         queue,
         state,
-        // Only a restart or a check shows that the client works with its files.
-        isProof: restartsOf(state, queue.restartsAll).length > 0 || state.delivery!.check !== undefined,
+        isProof: isProof(state, queue.restartsAll),
         ...(await claimsOf(state)),
       })),
     ),
