@@ -66,13 +66,13 @@ without_restart() {
   [ "$(pids)" = "$before" ]
 }
 
-@test 'H15: the example is set up, and status checks it' {
+@test 'the example is set up, and status checks it' {
   task 'The example'
   on_terminal 'npx zx runbooks/all.ts'
   task 'Check the cluster'
 }
 
-@test 'H15: a service writes with its delivered files, and only below its prefix' {
+@test 'a service writes with its delivered files, and only below its prefix' {
   as_root lb1 useradd --system billing
   on etcd1 cat /opt/etcd/bin/etcdctl | on lb1 sudo install /dev/stdin /usr/local/bin/etcdctl
   without_restart task 'Let an application in'
@@ -81,12 +81,12 @@ without_restart() {
   [[ $output == *'permission denied'* ]]
 }
 
-@test 'H15: a setting changes' {
+@test 'a setting changes' {
   task 'Change a setting'
   billing_restarted 0
 }
 
-@test 'H15: etcd is upgraded' {
+@test 'etcd is upgraded' {
   [ "$FROM" != "$TO" ] || skip "needs a release in test/lab/mirror that can be upgraded to $TO"
   wanted "$TO"
   task 'Upgrade etcd'
@@ -94,17 +94,17 @@ without_restart() {
   billing_restarted 0
 }
 
-@test 'H15: the machines reboot' {
+@test 'the machines reboot' {
   task 'Reboot the machines'
   billing_restarted 0
 }
 
-@test 'H15: a backup is taken now' {
+@test 'a backup is taken now' {
   without_restart task 'Take a backup now'
   billing_restarted 0
 }
 
-@test 'H15: the backups and the CAs are copied to S3' {
+@test 'the backups and the CAs are copied to S3' {
   rclone serve --help | grep -qw s3 ||
     skip "needs 'rclone serve s3', which Debian's build lacks. Put rclone 1.65 or newer into /usr/local/bin"
   on lb2 sudo install /dev/stdin /usr/local/bin/rclone <"$(command -v rclone)"
@@ -115,7 +115,7 @@ without_restart() {
   billing_restarted 0
 }
 
-@test 'H15: deleted keys come back' {
+@test 'deleted keys come back' {
   for number in 1 2 3; do admin put /billing/invoices/$number paid; done
   back_up etcd1
   admin del --prefix /billing/invoices/
@@ -124,7 +124,7 @@ without_restart() {
   billing_restarted 0
 }
 
-@test 'H15: a backup is restored while the cluster serves' {
+@test 'a backup is restored while the cluster serves' {
   back_up etcd2
   BACKUP=$(as_root etcd2 ls /var/backups/etcd/main | grep '\.db$' | tail -n 1)
   admin put /billing/invoices/3 wrong
@@ -133,14 +133,14 @@ without_restart() {
   billing_restarted 1
 }
 
-@test 'H15: a new machine replaces a dead member' {
+@test 'a new machine replaces a dead member' {
   fault kill etcd3
   MEMBERS='etcd1 etcd2' without_restart task 'Replace a member'
   as_root lb1 grep -F "$NET.14:2379" /etc/billing/etcd/etcdctl.env
   billing_restarted 1
 }
 
-@test 'H15: a leaked key is revoked' {
+@test 'a leaked key is revoked' {
   as_root lb1 cp -a /etc/billing/etcd /root/leaked
   MEMBERS='etcd1 etcd2 etcd4' without_restart task 'A key has leaked'
   run -1 as_root lb1 bash -c '. <(sed s,/etc/billing/etcd,/root/leaked, /root/leaked/etcdctl.env) && etcdctl get /billing/alive'
@@ -148,7 +148,7 @@ without_restart() {
   billing_restarted 1
 }
 
-@test 'H15: after two lost disks, the survivor restores the cluster, as docs/restore.md shows' {
+@test 'after two lost disks, the survivor restores the cluster, as docs/restore.md shows' {
   on_terminal 'npx zx runbooks/09-restore.ts --rehearse'
   for machine in etcd2 etcd4; do as_root $machine sh -c 'systemctl stop etcd && rm -r /var/lib/etcd/*.etcd'; done
   on_terminal 'exits_with 1 npx zx runbooks/status.ts'
@@ -157,13 +157,13 @@ without_restart() {
   shows_transcript docs/restore.md
 }
 
-@test 'H15: an application is removed, and its keys stay' {
+@test 'an application is removed, and its keys stay' {
   task 'Remove an application'
   run -1 as_root lb1 bash -c '. /etc/billing/etcd/etcdctl.env && etcdctl get /billing/alive'
   [ "$(admin get /billing/invoices/3 --print-value-only)" = paid ]
 }
 
-@test 'H15: the first examples of docs/nodes.md and docs/clients.md work' {
+@test 'the first examples of docs/nodes.md and docs/clients.md work' {
   as_root lb2 useradd --system billing
   for file in /usr/local/bin/etcdctl /etc/systemd/system/billing.service; do on lb1 cat $file | on lb2 sudo install /dev/stdin $file; done
   with_access() { sed '/^    access:/d' "$BATS_FILE_TMPDIR/page.yaml" | cat - <(ONLY_YAML=yes page_commands "$@") | in_lab | lab_inventory >hosts.yaml; }

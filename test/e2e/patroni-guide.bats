@@ -28,7 +28,7 @@ section() {
   shows_transcript docs/patroni.md "$1"
 }
 
-@test 'H15: a new Patroni gets its files, and starts with the settings of its folder' {
+@test 'a new Patroni gets its files, and starts with the settings of its folder' {
   ONLY_YAML=yes page_commands docs/patroni.md 'Connect Patroni' | in_lab >>"$INVENTORY"
   section 'Connect Patroni'
   on_nodes install -o postgres -m 600 /dev/stdin /etc/patroni/patroni.yml <"$ROOT/test/lab/pki/$LAB/access/pg/patroni.yml"
@@ -37,7 +37,7 @@ section() {
   runbook status
 }
 
-@test 'H15: a restore restarts Patroni, and loses no row' {
+@test 'a restore restarts Patroni, and loses no row' {
   runbook 08-backup --now --yes
   section 'Restore under Patroni'
   keeps_rows
