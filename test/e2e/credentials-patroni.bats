@@ -48,10 +48,10 @@ change() { runbook 13-client-access --yes --confirm-cluster "$LAB" --wait 5m; }
 saw_etcd_since() { [ "$(curl -s --noproxy '*' "http://$(address "$1"):8008/patroni" | grep -oP '"dcs_last_seen": \K\d+')" -gt "$2" ]; }
 reaches_etcd() { eventually 30 saw_etcd_since "$1" "$EPOCHSECONDS"; }
 
-# The run fails, and names the full disk on $first.
+# meets_full_disk [EXIT_CODE]: the run fails, and names the full disk on $first
 meets_full_disk() {
   fill_disk "$first"
-  run -1 change
+  run "-${1-1}" change
   [[ ${output,,} == *"on $first"*'no space is left'* ]]
   outlast_lease
 }
@@ -184,7 +184,7 @@ has_left() {
 @test 'the old password stays valid while the disk of a replica is full' {
   remember_folder
   new_password
-  undisturbed meets_full_disk
+  undisturbed meets_full_disk 5
   logs_in "$FOLDER" "$BATS_TEST_TMPDIR/old"
   free_disk "$first"
 }

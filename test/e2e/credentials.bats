@@ -61,7 +61,8 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
   run -1 runbook status
   [[ $output == *[Rr]evo*13-client-access* ]]
   issued=$(<"$FOLDER/shop.crt")
-  run -0 runbook 13-client-access --revoke shop --yes --wait 5m
+  run -5 runbook 13-client-access --revoke shop --yes --wait 5m
+  [[ $output == *'this run only finishes it'* ]]
   [ "$(<"$FOLDER/shop.crt")" = "$issued" ]
   kept_writing "${NODES[@]}"
   run ! is_accepted "$OLD"
@@ -73,7 +74,7 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
   fill_disk lb1
   run -1 runbook 13-client-access --revoke shop --yes
   kept_writing lb2 etcd1
-  [[ $output == *"$FILES on $(address lb1)"*'space is left'*'resume with this one'*13-client-access.ts* ]]
+  [[ $output == *"$FILES on $(address lb1)"*'space is left'*'Resume with this command'*13-client-access.ts* ]]
   run ! is_accepted "$OLD"
   works lb2 etcd1
   free_disk lb1
@@ -138,7 +139,8 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
   [ "$(login_on lb1), $(login_on etcd1)" = 'shop+next password.next, shop password' ]
   on lb1 cat $FILES/password.next | cmp - "$FOLDER/password"
   is_accepted "$OLD"
-  run -0 runbook 13-client-access --new-password shop --yes --wait 5m
+  run -5 runbook 13-client-access --new-password shop --yes --wait 5m
+  [[ $output == *'this run only finishes it'* ]]
   cmp "$OLD/shop.crt" "$FOLDER/shop.crt"
   kept_writing "${NODES[@]}"
   [ "$(users)" = shop ]
@@ -153,9 +155,9 @@ login_on() { on "$1" sed -n 's/^export ETCDCTL_USER="\([^:]*\):.*\/\(password[.a
 
 @test 'the old password stays valid while a working node has a full disk' {
   fill_disk lb1
-  run -1 runbook 13-client-access --new-password shop --yes
+  run -5 runbook 13-client-access --new-password shop --yes
   cmp "$OLD/password" "$FOLDER/password"
-  [[ $output == *"$FILES on $(address lb1)"*'space is left'*'old passwords still work'* ]]
+  [[ $output == *"$FILES on $(address lb1)"*'space is left'*'old password still works'* ]]
   is_accepted "$OLD"
   free_disk lb1
   run -0 runbook 13-client-access --new-password shop --yes

@@ -127,7 +127,7 @@ undisturbed() { nothing_lost && gap_within 1000; }
   [ "$(ctl etcd6 get /theirs --print-value-only)" = precious ]
   on etcd1 test -d /var/lib/etcd/member
   on etcd4 test ! -e /var/lib/etcd-runbooks/move
-  run -0 runbook status
+  without_authentication run -0 runbook status
   undisturbed
 }
 

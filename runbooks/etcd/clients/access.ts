@@ -129,13 +129,6 @@ export const hasRevokedCertificate = (
   revoked = revokedLocally(cluster),
 ): boolean => revoked.includes(inspectCertificate(store.textOf(certificate) ?? '')?.serial ?? '')
 
-/** While this marker file exists, no node that fails keeps the client's old password valid. */
-export const passwordMarker = ({ path, user }: ClientFolder): string =>
-  join(path, `../.${user}.password-must-end`)
-
-/** This marker file exists from the question of --revoke until the old credentials have ended. */
-export const revocationMarker = ({ path, user }: ClientFolder): string => join(path, `../.${user}.revoking`)
-
 /** The certificates that clients have had, including revoked certificates. */
 export const recordedClients = (cluster: ClusterSpec) =>
   localRecord(cluster).filter(({ kind }) => kind === 'client')
@@ -159,6 +152,12 @@ export const revokedClients = (cluster: ClusterSpec) =>
 export const certificatesOf = (cluster: ClusterSpec, clients: string[]): Recorded[] => {
   const owners = new Set(clients)
   return recordedClients(cluster).filter(({ name }) => owners.has(name))
+}
+
+/** Whether a run has removed this client, which the inventory lists again. */
+export const wasRemoved = (cluster: ClusterSpec, { user, path, store, previous }: ClientFolder): boolean => {
+  const certificates = store.exists(path) || previous().length ? [] : certificatesOf(cluster, [user])
+  return certificates.length > 0 && certificates.every(({ isRetired }) => isRetired)
 }
 
 /** Marks the certificates of these clients as revoked, and moves their folders to pki/<cluster>/revoked. */

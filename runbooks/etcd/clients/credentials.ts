@@ -5,7 +5,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { type ClientFolder, clientFolders, folderNames, hasNodes } from './access.ts'
 import { draftFolders } from './folder.ts'
-import { deliver, isBroken, ofAllNodes, stoppedDelivery } from './nodes/deliver.ts'
+import { deliver, ofAllNodes, stoppedDelivery } from './nodes/deliver.ts'
 import { foldersWithNodes, readNodes } from './nodes/delivery.ts'
 import type { NodeState } from './nodes/layout.ts'
 import { notCurrent } from './nodes/ready.ts'
@@ -13,7 +13,7 @@ import { recordNodes, retiredNode } from './nodes/record.ts'
 import { programOf } from './programs/index.ts'
 import { existingFolders, notServing, otherCas, reportHandOuts, updateFolders } from './update-folders.ts'
 
-// The one order in which the credentials or the endpoints of clients change: see docs/decisions/026.
+// A change for all clients: a renewal, new endpoints, a CA, TLS or authentication. See docs/decisions/026.
 
 type Change = {
   /** The default is each folder that exists. */
@@ -27,10 +27,8 @@ type Change = {
 
 /** How the old credentials end. */
 export type End = {
-  /** The clients that lose them. The default is all `folders`. */
-  of?: ClientFolder[]
-  /** The nodes that need the new credentials first. `working` leaves out a node whose client does not run. */
-  waitsFor: 'all' | 'reachable' | 'working' | 'none'
+  /** The nodes that need the new credentials first. */
+  waitsFor: 'all' | 'reachable'
   /** For a refusal: `the members still serve plain http`. */
   state?: string
   /** Without it, the caller ends them when the change has returned. */
@@ -41,9 +39,9 @@ export type End = {
 export async function changeCredentials(run: Run, change: Change = {}): Promise<boolean> {
   const { cluster } = run
   const { folders = existingFolders(cluster), issue = () => updateFolders(run, folders), end } = change
-  const ending = (end?.of ?? folders).filter(hasNodes)
+  const ending = folders.filter(hasNodes)
   cluster.runState.adoptsClients = run.options.adopt
-  const isAwaited = end !== undefined && end.waitsFor !== 'none' && ending.length > 0
+  const isAwaited = end !== undefined && ending.length > 0
 
   // 1. Check that each node can take the change.
   if (isAwaited)
@@ -52,33 +50,19 @@ export async function changeCredentials(run: Run, change: Change = {}): Promise<
   // 2. Issue the new credentials. The old credentials keep working.
   const isIssued = (await issue()) !== false
 
-  // 3. Deliver them, one node at a time. Each client is tested before and afterwards.
-  const { restarted } = change
-  const endingAnyway = end?.waitsFor === 'none' ? ending : []
-  if (isIssued && endingAnyway.length) await requireDelivery(run, endingAnyway)
-  if (isIssued) await deliverFolders(run, folders, { restarted, ending: endingAnyway })
+  // 3. Deliver them, in rounds. Each client is tested before and afterwards.
+  if (isIssued) await deliverFolders(run, folders, { restarted: change.restarted })
 
   // 4. Verify that the nodes use them.
   if (isAwaited) await requireNodes(run, 'use their new files', end, await readNodes(cluster, ending), true)
 
-  // 5. End the old credentials. A client can then need a last change, such as its own user again.
+  // 5. End the old credentials. A client can then need a last change, such as a restart.
   if (isIssued && end?.work) {
-    await endCredentials(run, ending, end.waitsFor === 'none', end.work)
+    for (const [program, own] of Map.groupBy(ending, programOf)) await program.beforeEnd?.(run, own, false)
+    await end.work()
     await deliverFolders(run, ending, { ending })
   }
   return isIssued
-}
-
-/** Step 5 alone, for credentials that must end before a delivery. `isUrgent`: no client can stop it. */
-export async function endCredentials(
-  run: Run,
-  folders: ClientFolder[],
-  isUrgent: boolean,
-  work: () => Promise<unknown>,
-): Promise<void> {
-  for (const [program, own] of Map.groupBy(folders.filter(hasNodes), programOf))
-    await program.beforeEnd?.(run, own, isUrgent)
-  await work()
 }
 
 /** For `run.atEnd`. Without `nodes`, it reads no host while the folders are up to date. */
@@ -105,7 +89,7 @@ async function requireNodes(run: Run, what: string, end: End, nodes: NodeState[]
     if (waitsFor !== 'all' && one.node.unreachable) return
     // `issue` creates a missing user.
     if (!isDelivered) return one.problem?.kind === 'no-user' ? undefined : one.problem
-    return waitsFor === 'working' && isBroken(one) ? undefined : notCurrent(one)
+    return notCurrent(one)
   }
   const byFolder = [...Map.groupBy(nodes, ({ folder }) => folder)]
   const stopped = stoppedDelivery(
@@ -134,7 +118,7 @@ const withoutTls = async (cluster: Cluster) =>
   refused('the members do not use TLS', { next: runbookCommand('all') })
 
 /** Why no node can get its files now. */
-const deliveryObstacle = async ({ cluster, options }: Run, folders: ClientFolder[]) => {
+export const deliveryObstacle = async ({ cluster, options }: Run, folders: ClientFolder[]) => {
   const obstacle = await firstFailure(
     notServing(cluster),
     !options.dryRun && [withoutTls(cluster), otherCas(cluster)],
@@ -143,13 +127,8 @@ const deliveryObstacle = async ({ cluster, options }: Run, folders: ClientFolder
   return obstacle && refused(message, { ...obstacle.details, state: 'the old credentials still work' })
 }
 
-/** An end that waits for no node still needs a delivery. Without one, it would lock out every node. */
-async function requireDelivery(run: Run, folders: ClientFolder[]) {
-  const obstacle = await deliveryObstacle(run, folders)
-  if (obstacle) await run.checkRealRun('Check that the delivery can start', obstacle)
-}
-
-async function deliverFolders(run: Run, all: ClientFolder[], options: Parameters<typeof deliver>[2]) {
+/** Records the nodes of these folders, and gives them their files. A node that fails stops no other client. */
+export async function deliverFolders(run: Run, all: ClientFolder[], options?: Parameters<typeof deliver>[2]) {
   const { cluster, report } = run
   const chosen = new Set(all.map(({ user }) => user))
   // A folder that this run has written has other earlier versions.
@@ -164,7 +143,11 @@ async function deliverFolders(run: Run, all: ClientFolder[], options: Parameters
   const listed = (await readNodes(cluster, folders)).filter(({ node, folder }) => !retiredNode(node, folder))
   await recordNodes(
     run,
-    listed.map(({ folder, node }) => ({ user: folder.user, address: node.address })),
+    listed.map(({ folder, node }) => ({
+      user: folder.user,
+      address: node.address,
+      isUnreached: Boolean(node.unreachable),
+    })),
   )
   await deliver(run, folders, options)
 }

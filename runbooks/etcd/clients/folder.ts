@@ -25,10 +25,11 @@ import { prepareCertificates } from '../pki/prepare.ts'
 import { clientSpec, gatewayClientSpec, needOfClient } from '../pki/profiles.ts'
 import { clientPair, type Pair } from '../pki/provided.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
-import { type ClientFolder, clientFolders, usesGateway } from './access.ts'
+import { type ClientFolder, clientFolders, usesGateway, wasRemoved } from './access.ts'
 import { configurationFiles } from './configuration.ts'
 import { readKeptEndpoints } from './kept-endpoints.ts'
 import { newPassword, passwordOf } from './passwords.ts'
+import { notReturning } from './plan/refusals.ts'
 import { programOf } from './programs/index.ts'
 
 /** A client's certificate and key in `pki.from`. Undefined if the runbooks issue client certificates. */
@@ -124,6 +125,8 @@ export const checkNamespaces = (run: Run, folders: ClientFolder[]): Promise<void
 /** A step for each folder that must be created, renewed or repaired. */
 export const ensureClientFolders = async (run: Run, folders: ClientFolder[]) => {
   const { cluster } = run
+  const removed = folders.find(one => !cluster.runState.mayReturn?.has(one.user) && wasRemoved(cluster, one))
+  if (removed) throw notReturning(removed)
   await readKeptEndpoints(cluster)
   const changes = folderChanges(cluster, folders)
   try {
@@ -131,6 +134,13 @@ export const ensureClientFolders = async (run: Run, folders: ClientFolder[]) => 
   } finally {
     // This records the new certificates, so they can be revoked even if their folders are deleted.
     if (changes.length) writeLocalRecord(cluster, localRecord(cluster))
+  }
+}
+
+declare module '../inventory/run-state.ts' {
+  interface RunState {
+    /** The clients that may get a folder although all their certificates are revoked. */
+    mayReturn?: Set<string>
   }
 }
 

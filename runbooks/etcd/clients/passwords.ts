@@ -11,7 +11,9 @@ import { type Script, sh, upload } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { bytesOf, Secret } from '../../../lib/util/secret.ts'
 import { decodeText } from '../../../lib/util/typed-text.ts'
-import { type ClientFolder, clientFolders, roleOf, usesGateway } from './access.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { recordFile } from '../pki/local-record.ts'
+import { type ClientFolder, clientFolders, usesGateway } from './access.ts'
 import { readUsersAndRoles } from './users.ts'
 
 // Clients of the HTTP gateway log in with a password. The file `password` in their folder is its only source.
@@ -56,12 +58,6 @@ const uploadPassword = (folder: ClientFolder): Script =>
 /** Creates a user with the password from its folder. */
 export const addUser = (folder: ClientFolder, user = folder.user): Script =>
   sh`etcdctl user add ${user} --interactive=false <"$SESSION"/${uploadPassword(folder)}`
-
-/** Creates an existing user again: `etcdctl user passwd` has no effect on a user without a password. */
-export const resetPassword = (folder: ClientFolder): Script => sh`
-  etcdctl user delete ${folder.user}
-  ${addUser(folder)}
-  etcdctl user grant-role ${folder.user} ${roleOf(folder.user, folder.access)}`
 
 /** Stands for a password in the member's record of logins. Without the client's private key, no guess can be tested against it. */
 const proofOf = ({ user, key, store }: ClientFolder, password?: Secret): string | undefined => {
@@ -152,7 +148,8 @@ export const withUnknownPassword = async (member: Host, names: string[]): Promis
 }
 
 /** Whether the folder has had another password. That password may be known to a former operator. */
-export const hasChangedPassword = (folder: ClientFolder): boolean => {
+export const hasChangedPassword = (cluster: ClusterSpec, folder: ClientFolder): boolean => {
+  if (recordFile(cluster).some(({ kind, name }) => kind === 'password' && name === folder.user)) return true
   const texts = [...folder.previous(), folder.path].map(path =>
     folder.store.textOf(join(path, 'password'))?.trim(),
   )

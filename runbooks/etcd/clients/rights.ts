@@ -1,29 +1,40 @@
 import { asWord } from '../../../lib/steps/answers.ts'
 import type { Access } from '../inventory/cluster.ts'
-import { type Permission, permissionsFor, roleOf } from './access.ts'
+import { type Permission, permissionsFor } from './access.ts'
 
 /** The roles of each user, and the permissions of each role. */
 export type UsersAndRoles = { users: Map<string, string[]>; roles: Map<string, Permission[]> }
 
-/** `wanted` is a prefix. `held` can also be a single key, or all keys from its first key on. */
+/** A range is a prefix, a single key, or all keys from its first key on. */
 const covers = ({ range: [from = '', to = ''] }: Permission, { range: [key = '', end] }: Permission) =>
-  from <= key && (end === undefined ? key < to : end !== '--from-key' && end <= to)
+  from <= key && (to === '--from-key' || (end === undefined ? key < to : end !== '--from-key' && end <= to))
+
+/** What `permissions` allow, and `others` do not: `write access to /billing/`. */
+const beyond = (permissions: Permission[], others: Permission[]): string[] =>
+  permissions.flatMap(permission => {
+    const types = ['read', 'write'].filter(
+      type =>
+        permission.type.includes(type) &&
+        !others.some(other => other.type.includes(type) && covers(other, permission)),
+    )
+    return types.length ? `${types.join(' and ')} access to ${asWord(permission.range[0]) || 'all keys'}` : []
+  })
+
+const heldBy = (name: string, { users, roles }: UsersAndRoles): Permission[] =>
+  (users.get(name)?.includes(name) && roles.get(name)) || []
 
 /** What a client may do now, and `access` does not allow. Each entry completes the sentence "The client loses …". */
-export const excessRights = (name: string, access: Access, { users, roles }: UsersAndRoles): string[] => {
+export const excessRights = (name: string, access: Access, found: UsersAndRoles): string[] => {
   if (access.all) return []
-  const granted = users.get(name) ?? []
-  const own = roleOf(name, access)
-  const wanted = permissionsFor(access)
-  const permissions = (granted.includes(own) ? (roles.get(own) ?? []) : []).flatMap(held => {
-    const lost = ['read', 'write'].filter(
-      type => held.type.includes(type) && !wanted.some(one => one.type.includes(type) && covers(one, held)),
-    )
-    return lost.length ? `${lost.join(' and ')} access to ${asWord(held.range[0]) || 'all keys'}` : []
-  })
-  const others = granted.filter(role => role !== own)
+  const others = found.users.get(name)?.filter(role => role !== name) ?? []
   return [
     ...others.map(role => (role === 'root' ? 'full access (the role root)' : `the role ${asWord(role)}`)),
-    ...permissions,
+    ...beyond(heldBy(name, found), permissionsFor(access)),
   ]
+}
+
+/** What `access` allows, and the client may not do now. Each entry completes the sentence "The client gets …". */
+export const missingRights = (name: string, access: Access, found: UsersAndRoles): string[] => {
+  if (found.users.get(name)?.includes('root')) return []
+  return access.all ? ['full access'] : beyond(permissionsFor(access), heldBy(name, found))
 }

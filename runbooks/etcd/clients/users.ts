@@ -174,6 +174,7 @@ export const missingAuth = async (cluster: Cluster): Promise<Problem | undefined
     next: [
       'list each client under access in the inventory. Then switch it on:',
       runbookCommand('13-client-access'),
+      'If it must stay off, write authentication: false in the inventory.',
     ],
   })
 }

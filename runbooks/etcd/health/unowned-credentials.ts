@@ -3,11 +3,9 @@ import { type Advice, Problem, paste, refused, runbookCommand, warning } from '.
 import { asValue } from '../../../lib/ssh/read-error.ts'
 import { type Cluster, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { listedFew, names } from '../../../lib/util/text.ts'
-import { clientNames, secondUser } from '../clients/access.ts'
 import { installedNames, refusalForUserName } from '../clients/host-users.ts'
 import { withUnknownPassword } from '../clients/passwords.ts'
 import { restoredAccess } from '../clients/restored.ts'
-import { excessRights } from '../clients/rights.ts'
 import {
   adminUsers,
   clusterHasAuth,
@@ -25,7 +23,7 @@ import { restartIfStillConnected, withOpenWatches } from '../pki/revocation.ts'
 import { openToCompany } from './company-root.ts'
 import { isRevocable, type UnownedCertificate, unownedCertificates } from './unowned-certificates.ts'
 
-// Certificates, users, rights and watches that still work, although the inventory has no owner for them. status and all.ts report them.
+// Certificates, users and watches that still work, although the inventory has no owner for them. status and all.ts report them.
 
 const CLIENT_ACCESS = runbookCommand('13-client-access')
 const REVOKE_UNLISTED = runbookCommand('13-client-access', '--revoke-unlisted')
@@ -181,35 +179,16 @@ const memberWithAuth = async (state: ClusterState) => {
 const readUsers = async (state: ClusterState) => {
   const member = await memberWithAuth(state)
   if (!member) return
-  const [unlisted, admins, found, installed, withPassword] = await Promise.all([
+  const [unlisted, found, installed, withPassword] = await Promise.all([
     unlistedUsers(member),
-    adminUsers(member),
     readUsersAndRoles(member),
     installedNames(state),
     wantsAuth(state) ? adminUsers(member).then(admins => withUnknownPassword(member, admins)) : [],
   ])
-  const excess = Object.entries(state.access ?? {}).flatMap(([name, access]) => {
-    const rights = admins.includes(name) ? [] : excessRights(name, access, found)
-    if (!rights.length) return []
-    return problem(
-      'excess-rights',
-      `${name} has more rights than the inventory gives it: ${rights.join('; ')}`,
-      ['if your inventory is current, take them away:', CLIENT_ACCESS],
-    )
-  })
-  const unfinished = clientNames(state).filter(name => found.users.has(secondUser(name)))
-  if (unfinished.length)
-    excess.push(
-      problem(
-        'excess-rights',
-        `The password change of ${listedFew(unfinished)} is not finished`,
-        CLIENT_ACCESS,
-      ),
-    )
   const named = await refusalForUserName(installed, [...found.users.keys()])
   const hostIsUser =
     named && problem('host-is-user', `${named.message}: ${named.details.because}`, named.details.next)
-  return { unlisted, excess, withPassword, hostIsUser }
+  return { unlisted, withPassword, hostIsUser }
 }
 
 /** A run was killed, or left out a member, before the connections were closed. */
@@ -257,7 +236,7 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
   }
   const [
     certificates = [],
-    { unlisted: users = [], excess = [], withPassword = [], hostIsUser } = {},
+    { unlisted: users = [], withPassword = [], hostIsUser } = {},
     watches,
     restored,
     open,
@@ -281,7 +260,6 @@ export const unownedCredentials = async (cluster: Cluster): Promise<Problem[]> =
     unknownUsers(users.filter(user => !wasClient(user) && fitsCommandLine(user))),
     undeletableUsers(users),
     !restored && adminPassword(withPassword), // the repair after a restore discards it
-    ...excess,
     watches,
     ...notRevocable(certificates),
     ...unread,

@@ -1,6 +1,7 @@
-import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
+import { stopIf } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { command } from '../../../lib/util/quote.ts'
+import { notRevoking } from '../clients/plan/refusals.ts'
+import { mayAskName } from '../clients/plan/wishes.ts'
 
 type Removal = {
   /** The clients or load balancers that the inventory lacks: `billing and crm`. */
@@ -16,21 +17,10 @@ type Removal = {
  * That run does all its other work, such as renewals, and is then refused.
  */
 export async function confirmRemoval(run: Run, { owners, question, runbook }: Removal) {
-  const { options } = run as Run<'new-cluster'>
-  if (!options.own.has('new-cluster') && (!options.yes || options.confirmCluster || options.dryRun)) {
+  if (mayAskName(run)) {
     await run.agreeByName(question)
     return true
   }
-  const refusal = refused(`Not revoking ${owners}: the inventory may be old`, {
-    because: `it lacks ${owners}. A revocation is permanent, so it needs its own confirmation with the cluster's name`,
-    state: `the certificates of ${owners} stay valid. All other steps are done`,
-    next: [
-      'get the current inventory, for example with:',
-      command('git pull'),
-      `If ${owners} must lose access, run this and type the cluster's name:`,
-      runbookCommand(runbook),
-    ],
-  })
-  run.atEnd(() => stopIf(refusal))
+  run.atEnd(() => stopIf(notRevoking(owners, runbook)))
   return false
 }

@@ -1,7 +1,7 @@
 import { refused } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { clientNames } from '../../etcd/clients/access.ts'
+import { clientFolders } from '../../etcd/clients/access.ts'
 import { installedNames, providedNames, refusalForUserName } from '../../etcd/clients/host-users.ts'
 import { adminUsers, isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { usersWithoutOwner } from './user-resources.ts'
@@ -14,6 +14,7 @@ export async function wouldGiveHostAUser(
   { cluster, options }: Run<'revoke-unlisted'>,
   member: Host,
   maySwitch = true,
+  folders = clientFolders(cluster),
 ) {
   const isOn = await isAuthEnabled(member)
   if (!isOn && !maySwitch) return false
@@ -22,7 +23,7 @@ export async function wouldGiveHostAUser(
     readUsersAndRoles(member),
     installedNames(cluster),
   ])
-  const managed = [...admins, ...clientNames(cluster)]
+  const managed = [...admins, ...folders.map(({ user }) => user)]
   // A dry run has not deleted the unlisted users.
   const unlisted = options.own.has('revoke-unlisted') ? [] : await usersWithoutOwner(member)
   const gaining = isOn

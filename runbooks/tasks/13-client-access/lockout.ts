@@ -97,20 +97,6 @@ function notPrepared(found: Found[]) {
   })
 }
 
-/** Refuses to end the credentials of these folders without nodes, if the lockout would harm their program. */
-export async function harmOfLockout(member: Host, folders: ClientFolder[]): Promise<Problem | undefined> {
-  const found = await Promise.all([...new Set(folders.map(programOf))].map(({ find }) => find?.(member)))
-  const problem = found.map(one => one?.notReady?.(folders)).find(Boolean)
-  return (
-    problem &&
-    refused(problem.message, {
-      ...problem.details,
-      state: 'the old passwords still work',
-      next: ['if the old password must end now, add --now. Otherwise:', problem.details.next],
-    })
-  )
-}
-
 /** For a client without nodes, whose password this run has set or enforced. */
 export const needsPassword = (cluster: ClusterSpec, folder: ClientFolder): Problem =>
   warning(`${folder.user} cannot connect until it has its password`, {

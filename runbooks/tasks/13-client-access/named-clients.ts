@@ -1,23 +1,25 @@
 import { join } from 'node:path'
 import type { Options } from '../../../lib/cli/options.ts'
 import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
-import { listOption, refused, runbookCommand, usage } from '../../../lib/errors/problem.ts'
-import { atVeryEnd } from '../../../lib/steps/last-step.ts'
+import { listOption, refused, runbookCommand, usage, warning } from '../../../lib/errors/problem.ts'
+import { asWord } from '../../../lib/steps/answers.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { listedFew, names } from '../../../lib/util/text.ts'
 import {
   type ClientFolder,
   certificatesOf,
   clientFolders,
   clientNames,
-  describeFolders,
   folderNames,
   hasNodes,
   usesGateway,
 } from '../../etcd/clients/access.ts'
-import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
+import { describeNodes, readRecord, recordNodes } from '../../etcd/clients/nodes/record.ts'
+import { wishesOf } from '../../etcd/clients/plan/wishes.ts'
+import { allNodes, type ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { HANDED_OUT } from '../../etcd/pki/local-record.ts'
 
-// The options that name clients.
+// The options that name clients or nodes.
 
 export const NAMING_OPTIONS = ['revoke', 'new-password', 'handed-out'] as const
 export type Naming = (typeof NAMING_OPTIONS)[number]
@@ -56,55 +58,65 @@ function unknownClient(cluster: ClusterSpec, option: Naming, name: string) {
 }
 
 const KEPT_FLAGS = ['now', 'clients-updated', 'revoke-unlisted'] as const
-/** A run with the options that `resumeWithoutNames` reads. */
-export type NamingRun = Run<Naming | (typeof KEPT_FLAGS)[number]>
+/** A run with all options of 13-client-access. */
+export type NamingRun = Run<Naming | 'forget-node' | (typeof KEPT_FLAGS)[number]>
 
-/** The folders of --new-password. --revoke already gives its clients a new password. */
-export const withNewPassword = ({ cluster, options }: NamingRun): ClientFolder[] =>
-  namedFolders(cluster, options, 'new-password').filter(
-    ({ user }) => !options.own.list('revoke').includes(user),
-  )
+declare module '../../etcd/inventory/run-state.ts' {
+  interface RunState {
+    /** The clients whose change this run has recorded or resumed. */
+    recordedChanges?: string[]
+  }
+}
 
-/** Call this once the PKI directory has a change that the options ask for. `written`: the clients of --new-password that have theirs. */
-export function resumeWithoutNames(run: NamingRun, written: string[] = []) {
-  const { options } = run
-  const named = withNewPassword(run)
-  const left = named.flatMap(({ user }) => (written.includes(user) ? [] : user))
-  const isAgreed = named.some(one => written.includes(one.user) && !hasNodes(one))
-  const flags = KEPT_FLAGS.filter(one => options.own.has(one) || (one === 'clients-updated' && isAgreed))
+/** Call this once the PKI directory has the change of these clients. The same command could replace their credentials again. */
+export function resumeWithoutNames(run: NamingRun, folders: ClientFolder[]) {
+  const { cluster, options } = run
+  const recorded = [...(cluster.runState.recordedChanges ?? []), ...folders.map(({ user }) => user)]
+  cluster.runState.recordedChanges = recorded
+  const { revoke, newPassword } = wishesOf(run)
+  const left = (names: string[]) => names.filter(name => !recorded.includes(name))
+  const named = [...revoke, ...newPassword]
+  if (options.dryRun || left(named).length === named.length) return
   run.resumeWith([
-    'The same command could replace the new credentials again. So resume with this one:',
+    'Resume with this command, which does not replace the new credentials again:',
     runbookCommand(
       RUNBOOK,
-      listOption('--new-password', left),
-      flags.map(one => `--${one}`),
+      listOption('--revoke', left(revoke)),
+      listOption('--new-password', left(newPassword)),
+      KEPT_FLAGS.filter(options.own.has).map(one => `--${one}`),
       options.allowDowntime && '--allow-downtime',
       listOption('--limit', options.limit),
     ),
   ])
 }
 
-/** These clients get no newer credentials than those of an unfinished run, which may be the ones that have leaked. */
-export function failAfterEarlierChange(run: NamingRun, option: Naming, folders: ClientFolder[]) {
-  const { options, resumeWith } = run
-  if (!folders.length) return
-  const problem = refused(
-    `An earlier change of ${describeFolders(folders)} was not finished, so this run only finishes it`,
-    {
-      state: options.dryRun
-        ? undefined
-        : 'the credentials from before that change have ended. Those that it has issued are valid',
-      next: [
-        'if you only meant to resume, you are done. To end these credentials too:',
-        runbookCommand(RUNBOOK, `--${option}`, folders.map(({ user }) => user).join()),
-      ],
-    },
+/** --forget-node: a mistyped address has never had credentials, so none must end. */
+export async function forgetNodes(run: Run<'forget-node'>) {
+  const { cluster, options, check, report } = run
+  const addresses = options.own.list('forget-node')
+  if (!addresses.length) return
+  const nodes = (await readRecord(cluster)).filter(({ address }) => addresses.includes(address))
+  const listed = allNodes(cluster).filter(({ address }) => addresses.includes(address))
+  const reached = nodes.filter(({ isUnreached }) => !isUnreached)
+  await check(
+    'Check that these nodes have had no credentials',
+    listed.length > 0 &&
+      refused(`The inventory still lists ${names(listed)}`, {
+        next: 'correct the address under nodes, then run the same command again',
+      }),
+    reached.length > 0 &&
+      refused(`A run has logged in to ${describeNodes(reached)}, so it may have the credentials`, {
+        next: [
+          "if it still has access, end that. Run this and type the cluster's name:",
+          runbookCommand(RUNBOOK),
+        ],
+      }),
   )
-  const fail = () => {
-    resumeWith([])
-    throw problem
-  }
-  atVeryEnd(run, fail)
+  const unknown = addresses.filter(address => !nodes.some(node => node.address === address))
+  await report(
+    unknown.length > 0 && warning(`The record of nodes does not have ${listedFew(unknown.map(asWord))}`),
+  )
+  await recordNodes(run, [], nodes)
 }
 
 /** --handed-out: the replaced certificates of these clients no longer count as in use. */

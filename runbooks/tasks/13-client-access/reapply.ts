@@ -138,7 +138,7 @@ async function updateAndSwitch(run: Run<string>, hadAuth?: boolean): Promise<Pro
   const problem = await firstFailure(cannotReapplyAccess(cluster), !isOn && mustStayOff(member, hadAuth))
   if (problem) return problem
   await stopIf(hostIsUser())
-  await updateUsers(run, member, { isRestored: true, agreed: [] })
+  await updateUsers(run, member, clientFolders(cluster), { isRestored: true })
   if (!isOn) await switchOn(run, member, hostIsUser)
   await finishRestore(run, member, !isOn)
 

@@ -1,25 +1,25 @@
-import {
-  NO_CHANGE,
-  Problem,
-  paste,
-  refused,
-  runbookCommand,
-  unlessInterrupted,
-} from '../../../lib/errors/problem.ts'
+import { NO_CHANGE, paste, refused } from '../../../lib/errors/problem.ts'
+import { ifUnread } from '../../../lib/ssh/read-error.ts'
+import { compare } from '../../../lib/steps/ensure.ts'
+import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, listedFew } from '../../../lib/util/text.ts'
 import {
   type ClientFolder,
   clientFolders,
-  hasNodes,
   hasRevokedCertificate,
   moveToRevoked,
-  recordedClients,
   removedClients,
 } from '../../etcd/clients/access.ts'
-import { changeCredentials, endCredentials } from '../../etcd/clients/credentials.ts'
+import { changedNodes, describeNodes, readRecord } from '../../etcd/clients/nodes/record.ts'
+import {
+  recordedChange,
+  revokes,
+  serialsToRevoke,
+  waitingCertificates,
+} from '../../etcd/clients/plan/change.ts'
 import { MOST_USERS } from '../../etcd/clients/users.ts'
-import { inspect, serving } from '../../etcd/cluster/state.ts'
+import { inspect } from '../../etcd/cluster/state.ts'
 import {
   isRevocable,
   type UnownedCertificate,
@@ -28,17 +28,16 @@ import {
 import { ownersOf } from '../../etcd/health/unowned-credentials.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { retire, revokedLocally } from '../../etcd/pki/local-record.ts'
-import { revokedOnAnyMember } from '../../etcd/pki/revocation.ts'
+import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { confirmRemoval } from '../../etcd/service/removed-owners.ts'
 import { revoke } from '../../etcd/service/revoke.ts'
-import { retireRemovedNodes } from './removed-nodes.ts'
+import { deleteUsers } from './update-users.ts'
 
 /** Asks, and then marks certificates as revoked in the PKI directory. So a killed run resumes without a question. */
-export async function retireCertificates(run: Run<'revoke-unlisted' | 'now'>): Promise<void> {
+async function retireCertificates(run: Run<'revoke-unlisted'>): Promise<void> {
   const { cluster, options, agree, changeStore } = run
   const unowned = await unownedCertificates(await inspect(cluster))
   await retireRemovedClients(run, unowned)
-  await retireRemovedNodes(run)
 
   const earlier = unowned.filter(one => one.isEarlier && isRevocable(one))
   if (earlier.length) {
@@ -66,48 +65,35 @@ export async function retireCertificates(run: Run<'revoke-unlisted' | 'now'>): P
   }
 }
 
-/**
- * Gives the members the revocations of the PKI directory. A client with nodes gets its new certificate first, except with --now.
- * `issue` writes the folders of such clients.
- */
-export async function revokeCertificates(
-  run: Run<'now'>,
-  issue: (folders: ClientFolder[]) => Promise<void>,
-): Promise<void> {
-  const { cluster, options } = run
-  const serials = revokedLocally(cluster)
-  const due = new Set(serials).difference(new Set(await revokedOnAnyMember(cluster)))
-  const ofClients = due.size ? recordedClients(cluster).filter(({ serial }) => due.has(serial)) : []
-  const folders = clientFolders(cluster).filter(
-    one => hasNodes(one) && ofClients.some(({ name }) => name === one.user),
-  )
-  const users = folders.map(({ user }) => user)
-  const revokeAll = () => revoke(run, 'Update the certificate revocation list', serials)
-  if (!folders.length || options.own.has('now') || !serving(await inspect(cluster)).length) {
-    return endCredentials(run, folders, true, revokeAll)
-  }
-
-  // No delivery delays the other revocations.
-  const waiting = new Set(ofClients.flatMap(({ name, serial }) => (users.includes(name) ? serial : [])))
-  if (due.size > waiting.size)
-    await revoke(
-      run,
-      'Revoke the certificates of the others',
-      serials.filter(serial => !waiting.has(serial)),
-    )
-  await changeCredentials(run, {
-    folders,
-    issue: () => issue(folders).catch(error => Promise.reject(notFinished(unlessInterrupted(error), users))),
-    end: { waitsFor: 'none', work: revokeAll },
-  })
+/** Ends the access of all that the inventory no longer lists, and the revoked certificates that wait for no delivery. */
+export async function revokeWithoutPlan(run: Run<'revoke-unlisted' | 'revoke'>): Promise<void> {
+  const { cluster, members, options } = run
+  const removed = removedClients(cluster)
+  await retireCertificates(run)
+  await deleteUsers(run, removed)
+  const serials = await serialsToRevoke(cluster)
+  // A later step updates the list anyway.
+  const comesAgain = options.own.has('revoke') || serials.length < new Set(revokedLocally(cluster)).size
+  const differs = (member: Host) =>
+    compare(member, revokeSerials(serials)).then(changes => changes.length, ifUnread(true))
+  const isDue = async () => (await hostsWhere(reachable(members), differs)).length > 0
+  if (!comesAgain) await revoke(run, 'Update the certificate revocation list', serials)
+  else if (await isDue()) await revoke(run, 'Revoke the certificates of the others', serials)
 }
 
-const notFinished = ({ exit, message, details }: Problem, users: string[]) =>
-  new Problem(exit, message, {
-    ...details,
-    state: `the revocation of ${listedFew(users)} is not finished: the members still accept the old certificates`,
-    next: [details.next, 'To revoke them without a delivery:', runbookCommand('13-client-access', '--now')],
-  })
+/** The folders of the clients whose certificates may end in this run, if there are any. Then all other folders. */
+export async function revokedFirst({ cluster, options }: Run<'revoke'>): Promise<ClientFolder[][]> {
+  const [waiting, { leaving }] = await Promise.all([waitingCertificates(cluster), changedNodes(cluster)])
+  const users = [
+    ...options.own.list('revoke'),
+    ...waiting.map(({ name }) => name),
+    ...leaving.map(({ user }) => user),
+  ]
+  const { revoked, others = [] } = Object.groupBy(clientFolders(cluster), folder =>
+    users.includes(folder.user) || revokes(recordedChange(folder)) ? 'revoked' : 'others',
+  )
+  return revoked ? [revoked, others] : [others]
+}
 
 async function retireRemovedClients(run: Run, unowned: UnownedCertificate[]): Promise<void> {
   const { cluster, check, changeStore } = run
@@ -120,7 +106,11 @@ async function retireRemovedClients(run: Run, unowned: UnownedCertificate[]): Pr
   await check('Check that no other owner has these certificates', shared ? stillInUse(shared) : false)
 
   const owners = listedFew(removed, MOST_USERS)
-  const question = `The certificates of ${owners} stop working permanently. Revoke them?`
+  const nodes = (await readRecord(cluster)).filter(
+    ({ user, isRetired }) => removed.includes(user) && !isRetired,
+  )
+  const cost = nodes.length ? ` This locks out ${describeNodes(nodes)}.` : ''
+  const question = `The certificates of ${owners} stop working permanently.${cost} Revoke them?`
   if (!(await confirmRemoval(run, { owners, question, runbook: '13-client-access' }))) return
   await changeStore(`Revoke the certificates of ${owners}`, () => moveToRevoked(cluster, removed))
 }

@@ -4,17 +4,19 @@ import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import { clientFolders, clientNames, describeAccess } from '../../etcd/clients/access.ts'
+import { askPrograms } from '../../etcd/clients/programs/index.ts'
 import { certificatesWithoutUser, isAuthEnabled, missingAuth } from '../../etcd/clients/users.ts'
 import { unownedCredentials } from '../../etcd/health/unowned-credentials.ts'
 import { day, inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { REVOKED, revokedLocally } from '../../etcd/pki/local-record.ts'
+import { detectClients, needPasswords } from './lockout.ts'
 
 // What 13-client-access prints at its end.
 
 const pkiPath = ({ inventory, pki }: Cluster, path: string) =>
   relative(inventory.directory, join(pki.directory, path))
 
-export async function showClients({ cluster, table, report }: Run) {
+async function showClients({ cluster, table, report }: Run) {
   if (!clientNames(cluster).length) return
   table({
     columns: ['client', 'may', 'expires', 'folder'],
@@ -34,11 +36,7 @@ export async function showClients({ cluster, table, report }: Run) {
   )
 }
 
-export async function showAuthentication(
-  { cluster, table, report }: Run,
-  member: Host,
-  isSwitching: boolean,
-) {
+async function showAuthentication({ cluster, table, report }: Run, member: Host, isSwitching: boolean) {
   const isEnabled = isSwitching || (await isAuthEnabled(member))
   if (!cluster.authentication)
     return report(
@@ -71,18 +69,25 @@ export async function showAuthentication(
   )
 }
 
-export async function showRemainingAccess({
-  cluster,
-  members,
-  options,
-  isIncluded,
-  hasChanged,
-  report,
-}: Run) {
+async function showRemainingAccess({ cluster, members, options, isIncluded, hasChanged, report }: Run) {
   // all.ts checks this at its end.
   if (!isIncluded && !(options.dryRun && hasChanged())) await report(unownedCredentials(cluster))
 
   const skipped = cluster.members.filter(host => !members.includes(host))
   if (skipped.length && revokedLocally(cluster).length)
     await report(notice(`${names(skipped)} may accept revoked certificates until a run without --limit`))
+}
+
+export async function showSummary(run: Run, member: Host, isSwitching: boolean) {
+  await showClients(run)
+  await showAuthentication(run, member, isSwitching)
+  await showRemainingAccess(run)
+  await run.report(askPrograms(({ remarks }) => remarks?.(member)))
+  if (!(await isAuthEnabled(member))) return
+  const { found, clients, unread } = await detectClients(member)
+  await run.report(
+    unread,
+    found.map(({ remainingSteps }) => remainingSteps?.(isSwitching)),
+    isSwitching && needPasswords(run.cluster, clients),
+  )
 }

@@ -39,14 +39,7 @@ export async function revokeReplacedMachines(run: Run) {
 }
 
 /** The kinds of problems that the steps of all.ts repair. A dry run has shown those steps. */
-const REPAIRED = [
-  'removed-client',
-  'removed-load-balancer',
-  'ignored-crl',
-  'excess-rights',
-  'open-watches',
-  'restored-access',
-]
+const REPAIRED = ['removed-client', 'removed-load-balancer', 'ignored-crl', 'open-watches', 'restored-access']
 
 /** The first credential that all.ts has not revoked, as a refusal. All further problems are warnings. */
 export async function checkOwners({ cluster, options, hasChanged, check, report }: Run) {
@@ -63,7 +56,8 @@ export async function checkOwners({ cluster, options, hasChanged, check, report 
 
 /** A run without changes fails, because the warnings of a nightly job that succeeds are not read. */
 export async function checkClientCertificates({ cluster, hasChanged, check }: Run) {
-  if (hasChanged()) return
+  // A client that 13-client-access has left out has its own error.
+  if (hasChanged() || cluster.runState.leftUndone?.length) return
   const state = 'the hosts match the inventory'
   await check(
     'Check that no client certificate expires soon',

@@ -38,8 +38,8 @@ load_balancer_has_no_access() {
 status_leads_to_authentication() {
   etcdctls etcd1 put /private precious
   [ "$(as_load_balancer get /private --print-value-only)" = precious ]
-  run -0 runbook status
-  [[ $output == *'! Authentication is off'* && $output != *Healthy* ]]
+  run -1 runbook status
+  [[ $output == *'✗ Authentication is off'* && $output != *Healthy* ]]
   bash -ec "$(printed '.*zx .*13-client-access') --yes" </dev/null
   load_balancer_has_no_access
   run -0 runbook status

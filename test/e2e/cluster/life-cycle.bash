@@ -121,9 +121,9 @@ operate() {
   managed_etcdctl del /client/first
   run -0 runbook 09-restore --snapshot "$(find backups -name '*.db' | sort | tail -n 1)" --yes --confirm-cluster "$(cluster_name)"
   keys_survive
-  run -0 runbook status
+  run -1 runbook status
   # The old clients have no users, so the operator keeps authentication off.
-  [[ $output == *'! Authentication is off'* ]]
+  [[ $output == *'✗ Authentication is off'* ]]
   echo '    authentication: false' >>"$INVENTORY"
   run -0 runbook status
   # An adopted cluster keeps its CA, even if peers and clients share it. No other warning may remain.

@@ -13,6 +13,8 @@ import { atVeryEnd } from '../../../../lib/steps/last-step.ts'
 import { KEPT_CHANGE } from '../../../../lib/steps/rollback.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { count, linesOf, names } from '../../../../lib/util/text.ts'
+import { inspect } from '../../cluster/state.ts'
+import { refusesWrites } from '../../cluster/writes.ts'
 import { revokedLocally } from '../../pki/local-record.ts'
 import type { ClientFolder } from '../access.ts'
 import { programOf } from '../programs/index.ts'
@@ -98,7 +100,8 @@ async function recordFailure(
   const after = node.unreachable ? undefined : await readNode(node, folder)
   // A resumed node was not tested before. Its rollback shows whether its old files work.
   const isBroken = problem.kind === KEPT_CHANGE || (state.isResumed && after?.isResumed)
-  if (isBroken) result.broken.push(node.name)
+  // Without a rollback, a client that has worked also keeps the change.
+  if (isBroken && (state.isResumed ? mayRollBack : !turn?.worked())) result.broken.push(node.name)
   // A disk that has filled since the check is not a fault of the new files.
   const isOwnFault = isBroken || after?.problem?.kind === 'disk'
   if (mayRollBack && !isOwnFault) {
@@ -161,6 +164,8 @@ declare module '../../inventory/run-state.ts' {
   interface RunState {
     /** The result of each client, by its user. */
     deliveries?: Map<string, Result>
+    /** Why etcd has refused writes at the start of a delivery. Any client can fail its test then. */
+    noWrites?: Problem
   }
 }
 
@@ -183,8 +188,11 @@ export const undelivered = (cluster: Cluster): Problem | undefined => {
   const all = [...(cluster.runState.deliveries?.values() ?? [])]
   const failures = all.flatMap(one => one.failures)
   const states = [...new Set(failures.flatMap(({ details }) => details.state ?? []))].join('; ')
+  const { noWrites } = cluster.runState
+  const causeOf = (failure: Problem) =>
+    noWrites && failure.exit === EXIT.failed && !isFailedRead(failure) ? noWrites : failure
   return ofAllNodes(
-    [...failures, ...all.flatMap(one => one.obstacles.filter(({ level }) => level === 'fail'))],
+    [...failures.map(causeOf), ...all.flatMap(one => one.obstacles.filter(({ level }) => level === 'fail'))],
     states || 'the work on etcd and on the other nodes is done',
   )
 }
@@ -196,19 +204,19 @@ export const stoppedDelivery = (cluster: Cluster, folders: ClientFolder[]): Prob
     .find(result => result?.hasStopped)
     ?.failures.at(-1)
 
-/** Whether the client on this node works neither with its old files nor with its new files. */
-export const isBroken = ({ node, folder, delivery }: NodeState): boolean =>
-  Boolean(
-    node.cluster.runState.deliveries?.get(folder.user)?.broken.includes(node.name) ||
-      (delivery?.isDown && !delivery.changes.length),
-  )
+/** Whether a delivery of this run has found that the client on this node works neither with its old files nor with its new files. */
+export const isBroken = ({ node, folder }: NodeState): boolean =>
+  node.cluster.runState.deliveries?.get(folder.user)?.broken.includes(node.name) ?? false
 
-async function reportUndelivered({ cluster, report }: Run) {
+async function reportUndelivered({ cluster, options, hasChanged, report }: Run) {
   for (const { obstacles } of cluster.runState.deliveries!.values()) {
     const notStarted = ofAllNodes(obstacles.filter(({ level }) => level === 'warn'))
     await report(notStarted && warning(notStarted.message, notStarted.details))
   }
-  await stopIf(undelivered(cluster))
+  const problem = undelivered(cluster)
+  if (!problem || !options.dryRun || !hasChanged()) return stopIf(problem)
+  const message = `The real run would do its other work, and then fail for this:\n${problem.message}`
+  await report(warning(message, { ...problem.details, state: undefined }))
 }
 
 /** Only for credentials.ts. A problem ends at most the delivery of its client, and fails the run after all other work. */
@@ -219,6 +227,7 @@ export async function deliver(run: Run, folders: ClientFolder[], options: Option
   // With nothing to do, all nodes share their round trips.
   const hasWork = (await readNodes(cluster, folders)).some(isOutdated)
   const revoked = new Set(hasWork ? revokedLocally(cluster) : [])
+  if (hasWork) cluster.runState.noWrites = await refusesWrites(await inspect(cluster))
   const due = folders.filter(
     folder => !known.get(folder.user)?.hasStopped || includes(options.ending, folder),
   )
@@ -235,7 +244,11 @@ export async function deliver(run: Run, folders: ClientFolder[], options: Option
       const result = await finishClient(run, client, revoked)
       // The steps since a failed read have left out work for its node. So it fails the run, also if this delivery has worked.
       const earlier = before ? [...before.obstacles.filter(isFailedRead), ...before.failures] : []
-      known.set(client.folder.user, { ...result, failures: [...earlier, ...result.failures] })
+      known.set(client.folder.user, {
+        ...result,
+        failures: [...earlier, ...result.failures],
+        broken: [...(before?.broken ?? []), ...result.broken],
+      })
     }
   }
   atVeryEnd(run, reportUndelivered)

@@ -8,12 +8,28 @@ import type { NodeState } from './layout.ts'
 
 // What the nodes show, where the operator would otherwise confirm with --clients-updated.
 
-/** Why a node does not use the current folder. A dry run counts the changes that it has shown. */
+/** A dry run counts the changes that it has shown. */
+const isPlanned = ({ node, delivery }: NodeState): boolean =>
+  Boolean(delivery?.changes.length) && delivery!.changes.every(({ resource }) => node.wouldChange(resource))
+
+/** Whether the end of its credentials can harm this node. */
+export const mayWork = ({ condition }: NodeState): boolean => condition === 'works' || condition === 'unknown'
+
+/** Whether the client on this node may still use other credentials than those in its folder. */
+export const lacksCredentials = (state: NodeState): boolean => {
+  const { delivery, condition, isResumed } = state
+  if (!delivery || condition === 'unknown' || delivery.leftToDo?.kind === 'no-user') return true
+  const ofEndpoints = delivery.files.flatMap(file => (file.changesEndpoints ? `file ${file.path}` : []))
+  const isDue = delivery.changes.some(({ resource }) =>
+    resource.startsWith('file ') ? !ofEndpoints.includes(resource) : !ofEndpoints.length,
+  )
+  return Boolean(isDue || isResumed) && !isPlanned(state)
+}
+
+/** Why a node does not use the current folder. */
 export const notCurrent = (state: NodeState): Problem | undefined => {
-  const { node, folder, delivery } = state
-  const isPlanned =
-    Boolean(delivery?.changes.length) && delivery!.changes.every(({ resource }) => node.wouldChange(resource))
-  if (!isOutdated(state) || isPlanned) return obstacleOf(state)
+  const { node, folder } = state
+  if (!isOutdated(state) || isPlanned(state)) return obstacleOf(state)
   return refused(`${node.name} does not use the current folder of ${folder.user}`, {
     next: runbookCommand('13-client-access'),
   })

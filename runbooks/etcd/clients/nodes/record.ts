@@ -11,12 +11,14 @@ import { type ClientFolder, revokedClients } from '../access.ts'
 // The nodes that have got the credentials of a client, so that a run notices a node that the inventory no longer lists.
 // The members have a copy, for a colleague's clone. Only the PKI directory retires a node, so a member cannot forge that.
 //
-//   billing 10.0.0.41 [retired]
+//   billing 10.0.0.41 [retired | unreached]
 
 export type RecordedNode = {
   user: string
   address: string
   isRetired?: boolean
+  /** No run has logged in to it. It may still have got the credentials by hand. */
+  isUnreached?: boolean
   /** Most members list it. If it is retired here, a colleague has given its access back. */
   isOnMembers?: boolean
 }
@@ -29,23 +31,28 @@ const keyOf = ({ user, address }: RecordedNode) => `${user} ${address}`
 
 const parse = (text = ''): RecordedNode[] =>
   text.split('\n', MAX_LINES).flatMap(line => {
-    const [, user, address, retired] =
-      /^(\w[\w.@-]*) ([\w:][\w.:-]{0,252})( retired)?$/.exec(line.trim()) ?? []
-    return user && address ? { user, address, isRetired: Boolean(retired) } : []
+    const [, user, address, mark] =
+      /^(\w[\w.@-]*) ([\w:][\w.:-]{0,252})(?: (retired|unreached))?$/.exec(line.trim()) ?? []
+    if (!user || !address) return []
+    return { user, address, isRetired: mark === 'retired', isUnreached: mark === 'unreached' }
   })
 
 const format = (entries: RecordedNode[]) =>
   entries
-    .map(one => `${keyOf(one)}${one.isRetired ? ' retired' : ''}\n`)
+    .map(one => `${keyOf(one)}${one.isRetired ? ' retired' : one.isUnreached ? ' unreached' : ''}\n`)
     .sort()
     .join('')
 
-/** A later entry replaces an earlier entry of the same node. */
-const merge = (entries: RecordedNode[]) => [...new Map(entries.map(one => [keyOf(one), one])).values()]
+/** A later entry replaces an earlier entry of the same node. A login counts for ever. */
+const merge = (entries: RecordedNode[]): RecordedNode[] =>
+  [...Map.groupBy(entries, keyOf).values()].map(same => ({
+    ...same.at(-1)!,
+    isUnreached: same.every(({ isUnreached }) => isUnreached),
+  }))
 
 const readLocal = (cluster: Cluster) => parse(cluster.store.textOf(localFile(cluster)))
 
-async function readRecord(cluster: Cluster): Promise<RecordedNode[]> {
+export async function readRecord(cluster: Cluster): Promise<RecordedNode[]> {
   const copies = await onAll(reachable(cluster.members), member => member.text(nodeRecord))
   const onMembers = copies.flatMap(text => parse(text).filter(({ isRetired }) => !isRetired))
   const counts = Map.groupBy(
@@ -73,9 +80,12 @@ export async function changedNodes(cluster: Cluster) {
   }
 }
 
-/** `10.0.0.41 (billing)` */
+/** `10.0.0.41 (billing)`. A question names each node, and a cluster can have 200. */
 export const describeNodes = (nodes: RecordedNode[]): string =>
-  listedFew(nodes.map(({ user, address }) => `${address} (${user})`))
+  listedFew(
+    nodes.map(({ user, address }) => `${address} (${user})`),
+    200,
+  )
 
 /** An old inventory must not give a node its access back. */
 export function retiredNode({ cluster, name, address }: Host, { user }: ClientFolder): Problem | undefined {
@@ -103,6 +113,6 @@ export async function recordNodes(run: Run, entries: RecordedNode[], forgotten: 
     // Without the lock, this run delivers nothing. The next run can copy what the members have.
     if (cluster.store.isWritable()) cluster.store.write(localFile(cluster), format(all))
   }
-  const text = `${HEADER}\n${format(all.filter(hasAccess).map(({ user, address }) => ({ user, address })))}`
+  const text = `${HEADER}\n${format(all.filter(hasAccess).map(one => ({ ...one, isRetired: false })))}`
   await ensure("Record the clients' nodes on the members", reachable(members), () => [file(nodeRecord, text)])
 }

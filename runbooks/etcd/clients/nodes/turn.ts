@@ -69,7 +69,7 @@ export async function turnOf(
       return worked && mayRollBack
     },
     restart: () => {
-      const seconds = worked ? CHECK_TIMEOUT : BROKEN_TIMEOUT
+      const seconds = worked && !cluster.runState.noWrites ? CHECK_TIMEOUT : BROKEN_TIMEOUT
       return sh`${[test ?? [], restarts.map(({ restart }) => restart), check?.(seconds) ?? []].flat()}`
     },
     withoutRestart: {

@@ -33,7 +33,7 @@ export type Program = {
   afterDelivery?: (run: Run, nodes: NodeState[]) => Promise<Problem | undefined>
   /** Its name, if it is never idle. Without a connection, it is restarting, and its endpoints are unknown. */
   alwaysConnected?: string
-  /** A refusal if the program also runs elsewhere than on these nodes. */
+  /** A refusal if the program also runs elsewhere than on these nodes. Its `host` names those places. */
   missedNodes?: (folder: ClientFolder, nodes: NodeState[], cluster: Cluster) => Promise<Problem | undefined>
 
   // ---- Before a member stops

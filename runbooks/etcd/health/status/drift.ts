@@ -1,6 +1,5 @@
 import { type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
-import { wantsAuth } from '../../clients/users.ts'
 import { clustersOf, renamedCluster } from '../../cluster/identity.ts'
 import { hasNameOfCopy, listEntry, UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
@@ -102,8 +101,8 @@ export function* versions({ state, members, otherMinor, hasAuth }: ClusterReadin
 }
 
 /** Authentication is off although the inventory asks for it, or its state cannot be read. */
-export function* authentication({ state, missingAuth, hasAuth }: ClusterReading): Findings {
-  const level = hasAuth === false && wantsAuth(state) ? fail : warn
+export function* authentication({ missingAuth, hasAuth }: ClusterReading): Findings {
+  const level = hasAuth === false ? fail : warn
   if (missingAuth) yield level(missingAuth.kind!, missingAuth.message, missingAuth.details.next)
 }
 
@@ -111,7 +110,7 @@ export function* authentication({ state, missingAuth, hasAuth }: ClusterReading)
 export function* unwantedAccess({ unowned, outdatedPki }: ClusterReading): Findings {
   const uncertain = [
     'credentials-unknown',
-    ...(outdatedPki ? ['removed-client', 'removed-load-balancer', 'excess-rights'] : []),
+    ...(outdatedPki ? ['removed-client', 'removed-load-balancer'] : []),
   ]
   for (const { kind = '', level, message, details } of unowned)
     yield (level === 'fail' && !uncertain.includes(kind) ? fail : warn)(kind, message, details.next)

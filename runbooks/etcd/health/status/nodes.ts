@@ -1,54 +1,37 @@
-import { runbookCommand } from '../../../../lib/errors/problem.ts'
+import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
-import { listedFew } from '../../../../lib/util/text.ts'
-import { foldersWithNodes, isOutdated, obstacleOf, readNodes } from '../../clients/nodes/delivery.ts'
-import type { NodeState } from '../../clients/nodes/layout.ts'
-import { changedNodes, describeNodes } from '../../clients/nodes/record.ts'
+import { foldersWithNodes, readNodes } from '../../clients/nodes/delivery.ts'
+import { planClients } from '../../clients/plan/plan.ts'
+import { readClients } from '../../clients/plan/read.ts'
 import { askPrograms } from '../../clients/programs/index.ts'
-import { type ClusterState, inspect, serving } from '../../cluster/state.ts'
+import { type ClusterState, serving } from '../../cluster/state.ts'
 import { type Findings, fail, warn } from '../finding.ts'
-import type { Finding } from './table.ts'
+import type { ClusterReading } from './read.ts'
 
-const DELIVER = runbookCommand('13-client-access')
+/** The differences of the plan that 13-client-access would carry out. */
+export const clientDifferences = async (cluster: Cluster): Promise<Problem[]> =>
+  planClients(await readClients(cluster)).clients.flatMap(({ differences }) => differences)
 
-function* findingsOn(state: NodeState): Findings {
-  const { node, folder, delivery } = state
-  const obstacle = obstacleOf(state)
-  if (isOutdated(state)) {
-    const what =
-      listedFew(
-        delivery!.changes.map(({ resource }) => resource),
-        3,
-      ) || 'its last change is not verified'
-    yield fail('node-outdated', `${folder.user} on ${node.name} is out of date: ${what}`, DELIVER)
-  } else if (obstacle?.level === 'warn') {
-    yield warn('node-not-started', obstacle.message, obstacle.details.next)
-  } else if (obstacle) {
-    const { because, next } = obstacle.details
-    const kind = node.unreachable ? 'node-unreachable' : 'node-undeliverable'
-    yield fail(kind, [obstacle.message, because].filter(Boolean).join(': '), [
-      next,
-      'To deliver its files:',
-      DELIVER,
-    ])
+/** An old pki/ has old folders, and probably comes with an old inventory. It has its own finding. */
+const WITH_OLD_PKI: Record<string, typeof fail> = {
+  'unfinished-change': fail,
+  'node-broken': fail,
+  'node-unreachable': fail,
+  'excess-rights': warn,
+  'missing-rights': warn,
+  'missing-user': warn,
+}
+
+export function* clientFindings({ clientDifferences, outdatedPki, alarms }: ClusterReading): Findings {
+  for (const { kind = '', level, message, details } of clientDifferences) {
+    // While etcd refuses writes, every client can fail.
+    if (kind === 'node-broken' && alarms.length) continue
+    const finding = outdatedPki ? WITH_OLD_PKI[kind] : level === 'fail' ? fail : warn
+    if (finding) yield finding(kind, message, details.next)
   }
 }
 
-/** Without etcd, it is unknown which login a node needs. */
-const nodesOf = async (cluster: Cluster) =>
-  foldersWithNodes(cluster).length && serving(await inspect(cluster)).length ? readNodes(cluster) : []
-
-/** The nodes that do not use their client's folder, and those that the inventory no longer lists. */
-export async function nodeFindings(cluster: Cluster): Promise<Finding[]> {
-  const [nodes, { leaving }] = await Promise.all([nodesOf(cluster), changedNodes(cluster)])
-  const removed = `${describeNodes(leaving)} can still connect, although the inventory lists no such node`
-  return [
-    ...nodes.flatMap(state => [...findingsOn(state)]),
-    ...(leaving.length
-      ? [fail('removed-node', removed, ['if your inventory is current, end that access:', DELIVER])]
-      : []),
-  ]
-}
-
 export const programFindings = (state: ClusterState) =>
-  askPrograms(({ findings }) => findings?.(state, () => nodesOf(state)))
+  askPrograms(({ findings }) =>
+    findings?.(state, async () => (serving(state).length ? readNodes(state, foldersWithNodes(state)) : [])),
+  )

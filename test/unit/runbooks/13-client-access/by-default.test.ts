@@ -136,7 +136,7 @@ describe('an existing cluster without access', () => {
   test('is switched only by the command that status names, after its question', async () => {
     const w = await existing()
     assert.deepEqual([await w.run(all, ['--yes']), w.etcd.on], [0, false])
-    assert.match((await warning(w)).join(), /^warn .*13-client-access.ts$/s)
+    assert.match((await warning(w)).join(), /^fail .*13-client-access.ts\n/s)
     await w.run(access)
     assert.match(w.asked.join(), /^Only the admin keeps access/)
     assert.deepEqual([w.etcd.on, await warning(w), await w.run(all)], [true, [], 0])

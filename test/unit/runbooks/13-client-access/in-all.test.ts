@@ -47,6 +47,7 @@ test('all.ts adds, changes and revokes clients, and asks before it revokes', slo
   assert.deepEqual(w.asked, [
     'The certificates of team-a stop working permanently. Revoke them?',
     'All clients reconnect once. Take this access away from reports?',
+    'Give this access to reports?',
   ])
   assert.deepEqual([...etcd.users.keys()], ['root', 'reports', 'shop'])
   assert.deepEqual(etcd.roles.get('reports'), [['read', '/shop/', '/shop0']])

@@ -51,11 +51,21 @@ for (const [what, before, after, loss] of [
     assert.deepEqual([closed(found), await w.run(access)], [ALL, 0])
   })
 
-test('more rights need no answer, and close no connection', async () => {
+test('more rights are printed, need an answer, and close no connection', async () => {
   const found = await siteWith(may({ read: ['/a/b/'] }))
-  for (const app of [NARROW, WRITES, may({ all: true })]) {
-    assert.ok(await found.w.run(access, [], { ...found.demo, access: { app } }))
-    assert.deepEqual([found.w.asked, closed(found)], [[], []])
+  const { w, demo } = found
+  w.closeTerminal()
+  for (const [app, gain] of [
+    [NARROW, 'write access to /a/b/'],
+    [WRITES, 'read and write access to /a/'],
+    [may({ all: true }), 'full access'],
+  ] as const) {
+    demo.access = { app }
+    w.log.length = w.events.length = 0
+    await assert.rejects(w.run(access), { exit: 2, message: /Give this access to app/ })
+    assert.deepEqual([w.log, JSON.stringify(w.events).includes(`app gets ${gain}"`)], [[], true])
+    assert.ok(await w.run(access, ['--yes']))
+    assert.deepEqual(closed(found), [])
   }
 })
 

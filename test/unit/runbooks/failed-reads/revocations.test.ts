@@ -22,19 +22,15 @@ describe('A login that times out', () => {
     return { s, old: new Map(s.users.passwords) }
   }
 
-  test('fails the revocation of its client, and a plain run then ends the password', async () => {
+  test('fails the revocation of its client, which ends the password anyway', async () => {
     const { s, old } = await withWeb()
     const { exit, text } = await s.fails(`${ACCESS} --revoke web`, WEB)
     assert.equal(exit, 1)
-    assert.match(
-      text,
-      /^Cannot test the password of web on etcd1\nweb got no .* an old password can still work/,
-    )
-    assert.equal(s.users.passwords.get('web'), old.get('web'))
+    assert.match(text, /^Cannot test the password of web on etcd1/)
+    assert.notEqual(s.users.passwords.get('web'), old.get('web'))
 
     timeOut(s, /^$/)
     await s.run(ACCESS, WEB)
-    assert.notEqual(s.users.passwords.get('web'), old.get('web'))
     assert.equal(s.users.passwords.get('web'), s.inFolder('web', 'password'))
   })
 
@@ -126,7 +122,8 @@ test('a node that misses one delivery fails the run, and the next run deletes th
     hasFailed = true
     return true
   })
-  assert.match((await s.fails(`${ACCESS} --new-password pg`)).text, /^Cannot read the state of pg/)
+  assert.match((await s.fails(`${ACCESS} --new-password pg`)).text, /may still log in as pg\+next/)
+  assert.match(JSON.stringify(s.w.events), /Cannot read the state of/)
   await s.run(ACCESS)
   assert.deepEqual([lockedOut(s), s.users.etcd.users.has('pg+next')], [[], false])
 })

@@ -16,7 +16,9 @@ import { freshCluster } from './fixture.ts'
 /** The cluster of `freshCluster`, with elections and data. Its members have 11 writes, and its fetched backup has 10. */
 export const clusterWithRaft = async () => {
   const template = await freshCluster()
-  const demo = { ...withCopiedFolders(template.demo).copied, etcd: { ...template.demo.etcd } }
+  const { copied } = withCopiedFolders(template.demo)
+  // The model of raft has no users.
+  const demo = { ...copied, etcd: { ...template.demo.etcd }, authentication: false }
   const answers: Answers = {}
   const hosts = withRaft(demo, template.machines, more => simulateServices(demo, answers, more))
   for (const node of hosts.nodes) {

@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { changeCredentials } from '../../../../runbooks/etcd/clients/credentials.ts'
 import type { Settings } from '../../../reliability/features/world.ts'
 import { commandsOf, sampleOf } from '../../simulation/kill.ts'
 import { breakAnyway, rejectNewFiles, UNITS } from '../../simulation/nodes.ts'
 import { PATRONI_FILE } from '../../simulation/patroni.ts'
 import { slowTest } from '../../simulation/slow.ts'
-import { ACCESS, assertUnharmed, type NodeName, SETTINGS, type Site, siteAt } from './fixture.ts'
+import { ACCESS, assertUnharmed, type NodeName, type Site, siteAt } from './fixture.ts'
 
 import { billingOn, CERTIFICATE, failsStatus, isRevoked, lockedOut, NAME, PG_CERTIFICATE } from './logins.ts'
 
@@ -79,16 +78,13 @@ describe('A revocation', () => {
 
   test('ends nothing if no delivery can start', async () => {
     const s = await siteAt()
-    for (const last of [12, 13]) s.switchOff(`10.0.0.${last}`)
-    const end = { waitsFor: 'none', work: async () => assert.fail('the old credentials have ended') } as const
-    await assert.rejects(
-      s.w.run(
-        run => changeCredentials(run, { issue: async () => {}, end }),
-        ['--limit', 'etcd1'],
-        s.inventory(SETTINGS),
-      ),
-      { exit: 5, message: /Cannot deliver .* no member is serving/ },
+    const old = s.textOn('app1', CERTIFICATE)
+    s.w.onAsked(() =>
+      [11, 12, 13].map(last => s.w.machines.get(`10.0.0.${last}:22`)!).map(m => (m.runs = false)),
     )
+    const { exit, text } = await s.fails(`${ACCESS} --revoke billing`).finally(() => s.w.onAsked(() => {}))
+    assert.match(text, /Cannot deliver .* no member is serving.*not finished/s)
+    assert.deepEqual([exit, isRevoked(s, old)], [5, false])
   })
 
   test('is not stopped by keys that the client has written', async () => {
@@ -126,7 +122,7 @@ describe('A new password', () => {
     const s = await siteAt()
     s.on('pg2').isFull = true
     s.newPassword()
-    assert.match((await s.fails(ACCESS)).text, /pg2.*no space.*the old passwords still work.*--now/s)
+    assert.match((await s.fails(ACCESS)).text, /pg2.*no space.*the old password still works.*--now/s)
     assert.deepEqual([lockedOut(s), s.actions()], [[], []])
     await s.fails(`${ACCESS} --now`)
     assert.deepEqual(lockedOut(s), ['pg2'])
@@ -145,7 +141,7 @@ describe('A new password', () => {
     const s = await siteAt()
     rejectNewFiles(s.on('pg2'))
     s.newPassword()
-    assert.match((await s.fails(ACCESS)).text, /pg2 is rolled back.*the old passwords still work/s)
+    assert.match((await s.fails(ACCESS)).text, /pg2 is rolled back.*the old password still works/s)
     assert.deepEqual(lockedOut(s), [])
     assertUnharmed(s)
   })
@@ -173,7 +169,7 @@ describe('A new password', () => {
     s.turnOff('pg2')
     for (const password of ['second', 'third']) {
       s.newPassword(password)
-      assert.equal((await s.fails(ACCESS)).exit, 3)
+      assert.equal((await s.fails(`${NAME} --now`)).exit, 3)
       assert.deepEqual([s.users.passwords.get('pg'), lockedOut(s)], [`${password}\n`, ['pg2']])
     }
   })

@@ -146,10 +146,11 @@ describe('13-client-access', () => {
     s = await siteAt()
     s.patroni.set('members/pg3', '{"pause":true}', 99)
     s.newPassword()
-    assert.match((await s.fails(ACCESS)).text, /also runs as pg3.*the old passwords still work/s)
+    assert.match((await s.fails(ACCESS)).text, /also runs as pg3.*the old password still works/s)
     assert.deepEqual(s.actions(/user delete/), [])
 
-    await s.run(`${ACCESS} --now`)
+    assert.match((await s.fails(`${ACCESS} --now`)).text, /^pg3 \(pg\) is locked out/)
+    assert.match(s.w.askedByName.join(), /locks out pg3/)
     assert.deepEqual(s.actions(/user delete/).slice(0, 3), ['txn', 'user delete', 'pg2 restart patroni'])
     assertUnharmed(s)
   })

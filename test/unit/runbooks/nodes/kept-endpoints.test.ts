@@ -104,7 +104,7 @@ for (const [title, feature, old, kept, ended] of CASES)
     })
   })
 
-for (const [title, feature, old, kept] of CASES.slice(1))
+for (const [title, feature, old, kept] of CASES)
   test(
     `Without ${title}, a revocation keeps the endpoints, and a new client gets them`,
     slowTest(),

@@ -101,7 +101,7 @@ describe('A node that leaves', () => {
 
   test('is asked for with the order that the run takes', async () => {
     for (const [command, order] of [
-      [NAME, /get new ones first/],
+      [NAME, /get the new files first/],
       [`${NAME} --now`, /locked out until/],
     ] as const) {
       const s = await siteAt()

@@ -31,10 +31,15 @@ export const acceptsLogin = ({ users }: Site, settings = '') => {
   return !users.etcd.on || users.passwords.get(username) === `${password}\n`
 }
 
+const acceptsService = (s: Site, files: Record<string, string | undefined>) => {
+  const [, user, file] = /USER="(.*):\$\(cat (.*)\)"/.exec(files['/etc/billing/etcd/etcdctl.env'] ?? '') ?? []
+  return !isRevoked(s, files[CERTIFICATE]) && (!user || s.users.passwords.get(user) === files[file!])
+}
+
 /** The nodes whose running client etcd refuses. */
 export const lockedOut = (s: Site) => [
-  ...(['app1', 'app2'] as const).filter(name =>
-    isRevoked(s, s.on(name).programs![UNITS.billing]!.loaded![CERTIFICATE]),
+  ...(['app1', 'app2'] as const).filter(
+    name => !acceptsService(s, s.on(name).programs![UNITS.billing]!.loaded!),
   ),
   ...(['pg1', 'pg2'] as const).filter(
     name =>

@@ -99,7 +99,7 @@ for (const [command, ends] of [
       const s = await siteAt()
       const ended = watchPg(s)
       s.turnOff('pg2')
-      assert.equal(lastCommand(await s.fails(command)), ACCESS)
+      assert.equal(lastCommand(await s.fails(`${command} --confirm-cluster demo`)), ACCESS)
       assert.deepEqual([ended(), lockedOut(s)], [ends, ['pg2']])
     })
 
@@ -182,7 +182,7 @@ test('--new-password all keeps the folder of a client whose node cannot take it,
   const old = s.inFolder('pg', 'password')
   s.on('pg2').isFull = true
   const next = lastCommand(await s.fails(`${ACCESS} --new-password all`, WEB))
-  assert.deepEqual([next, s.inFolder('pg', 'password')], [`${NEW_PASSWORD} --clients-updated`, old])
+  assert.deepEqual([next, s.inFolder('pg', 'password')], [NEW_PASSWORD, old])
 })
 
 test('A name that does not fit is a usage error', async () => {

@@ -85,7 +85,7 @@ describe("Patroni's pause", () => {
     const s = await siteAt()
     s.turnOff('pg2')
     s.newPassword()
-    await s.fails(ACCESS)
+    await s.fails(`${ACCESS} --new-password pg --confirm-cluster demo`)
     s.w.off.clear()
     s.on('pg2').patroni.hangs = false
     await s.run(ACCESS)
@@ -115,7 +115,7 @@ describe("Patroni's pause", () => {
     for (const key of ['initialize', 'config', 'members/pg9'])
       s.patroni.state.otherKeys[`/service/a/${key}`] = {}
     s.revoke('pg')
-    await s.run(ACCESS)
+    assert.match((await s.fails(ACCESS)).text, /^pg9 \(pg\) is locked out/)
     assert.deepEqual(s.actions(/(?<=^etcd1: )close_connections/).slice(2, 4), ['txn', 'close_connections'])
     assertUnharmed(s)
   })
@@ -128,7 +128,7 @@ describe("Patroni's pause", () => {
     s.revoke('pg')
     const times: number[] = []
     s.w.onRequest((_, { text }) => void (/ txn|^close_connections/m.test(text) && times.push(Date.now())))
-    await s.run(ACCESS)
+    await s.fails(ACCESS)
     const actions = s.actions(/(?<=^etcd1: )close_connections/)
     assert.deepEqual(actions.slice(2, 7), ['txn', 'txn', 'txn', 'txn', 'close_connections'])
     assert.equal(Math.round((times[4]! - times[0]!) / 60_000), 1)

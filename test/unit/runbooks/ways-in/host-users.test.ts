@@ -139,7 +139,7 @@ test('--revoke is refused while another client has the same certificate', async 
 test('there, a revocation, a new password and the step after a restore still run', async () => {
   const w = await withOpenGateway()
   await assert.rejects(w.run(access, ['--revoke', 'app']), {
-    message: /app.pem still has the key that must end/,
+    message: /app.pem still has the key of app that must end/,
   })
   await w.provide('app', { commonName: 'app' }, { at: daysAgo(1) })
   await w.run(access, ['--revoke', 'app'])

@@ -60,6 +60,7 @@ export async function missedNodes({ access }: ClientFolder, nodes: NodeState[], 
         refused(
           `Patroni (${prefix}) also runs as ${listedFew(missing.map(asName))}, which no run can give its files`,
           {
+            host: listedFew(missing.map(asName), 200),
             next: 'add each machine of this Patroni cluster to its nodes in the inventory. Then run the same command again',
           },
         )

@@ -112,14 +112,15 @@ test('the table at the end of a run never fails the run', async () => {
   assert.equal(rows.map(([, , , role]) => role).join(), 'leader,down,down')
 })
 
-test('authentication that is off is urgent if the inventory lists clients, and is otherwise a warning', async () => {
+test('authentication that is off is urgent, unless the inventory has authentication: false', async () => {
+  const USERS = 'users {"users":["team"]}\nuser team {"roles":["root"]}\ncomplete'
   const withClients = { ...demo, access: { team: { all: true, read: [], write: [] } } }
   for (const [spec, answer, expected] of [
     [withClients, 'off', /^degraded authentication-off .*1 failure$/],
     [withClients, '', /^healthy authentication-unknown /],
     [withClients, 'on', /^healthy {2}.*1 failure$/],
     [{ ...withClients, authentication: false }, 'off', /^healthy {2}.*Authentication is off/],
-    [demo, 'off', /^healthy authentication-off /],
+    [demo, 'off', /^degraded authentication-off /],
     [
       { ...demo, authentication: false },
       'off',
@@ -127,7 +128,7 @@ test('authentication that is off is urgent if the inventory lists clients, and i
     ],
   ] as const) {
     const { health, findings, summary } = await statusWith(
-      onAllMembers({ outputs: { auth_state: answer } }),
+      onAllMembers({ outputs: { auth_state: answer, users_and_roles: USERS } }),
       spec,
     )
     assert.match(
