@@ -175,8 +175,8 @@ export const ROWS: Row[] = [
       'init, all, 20-jobs',
     ],
     15: [
-      'Each [everyday task](../../docs/everyday.md) works as it is written, and prints what the page shows',
-      'docs',
+      '`status`, the dry run, the question and the real run agree about each client. No node is locked out unless the question has named it',
+      '13-client-access, status',
     ],
   }),
 ]
