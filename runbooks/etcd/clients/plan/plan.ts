@@ -6,13 +6,11 @@ import { lacksCredentials, mayWork } from '../nodes/ready.ts'
 import { type Change, revokes } from './change.ts'
 import { differencesOf } from './differences.ts'
 import type { Client, Reading } from './read.ts'
+import type { Lockout } from './refusals.ts'
 import * as refuse from './refusals.ts'
 import type { Wishes } from './wishes.ts'
 
 // The plan for each client, from the reading and the options. It reads and changes nothing: see docs/decisions/026.
-
-/** A node that works or is unknown, and that cannot take new credentials. */
-export type Lockout = { name: string; cause: Problem }
 
 /** How the old credentials of a client end in this run. */
 type Ending = {
@@ -131,13 +129,14 @@ const keepsPassword = (client: Client, ending: Ending, wishes: Wishes): Problem 
   const { isUrgent, allowDowntime, clientsUpdated, isIncluded } = wishes
   if (!ending.endsPassword) return
   const isAsked = starts || change || clientsUpdated || (hasNodes(folder) && !isIncluded)
-  if (user?.password === 'other' && !isAsked) return refuse.wouldReplacePassword(client)
+  if (user?.password === 'other' && !isAsked)
+    return refuse.wouldReplacePassword(folder, client.hadOtherPassword)
   if (usesGateway(folder.access) && obstacles.lockout && !isUrgent && !allowDowntime)
     return refuse.wouldHarm(obstacles.lockout)
   if (ending.isRevocation) return
   const isNamed = wishes.newPassword.includes(folder.user)
   const mayLockOut = wishes.mayAskName && (isUrgent || (isNamed && wishes.hasName))
-  if (lockouts.length && !mayLockOut) return refuse.wouldLockOut(folder, lockouts, starts)
+  if (lockouts.length && !mayLockOut) return refuse.wouldLockOut(folder, lockouts, starts !== undefined)
   if (user?.second === 'other' && usesGateway(folder.access) && !starts && !isUrgent)
     return refuse.changedAgain(folder)
 }
@@ -157,12 +156,12 @@ const cannotStart = (
   if (obstacles.replacement) return obstacles.replacement
   if (wishes.isUrgent) return
   const obstacle = noNewFiles ?? (wishes.allowDowntime ? undefined : obstacles.lockout)
-  if (obstacle) return refuse.wouldStayLockedOut(folder, obstacle, starts)
+  if (obstacle) return refuse.wouldStayLockedOut(folder, obstacle, starts === 'revoke')
   const canTakeIt = nodes.some(
     ({ node, problem }) => !problem && !lockouts.some(one => one.name === node.name),
   )
   if (starts === 'remove-node' && lockouts.length && !canTakeIt)
-    return refuse.noNodeCanTakeIt(client, lockouts)
+    return refuse.noNodeCanTakeIt(client.leaving, lockouts)
 }
 
 /** Why the run must leave this client alone. Only a revocation that waits for no delivery needs no new files. */

@@ -4,11 +4,11 @@ import { command } from '../../../../lib/util/quote.ts'
 import { listed } from '../../../../lib/util/text.ts'
 import { type ClientFolder, hasNodes, secondUser } from '../access.ts'
 import { describeNodes, type RecordedNode } from '../nodes/record.ts'
-import type { Change } from './change.ts'
-import type { Lockout } from './plan.ts'
-import type { Client } from './read.ts'
 
 // The words of the plan's refusals.
+
+/** A node that works or is unknown, and that cannot take new credentials. */
+export type Lockout = { name: string; cause: Problem }
 
 const clientAccess = (...words: Parameters<typeof runbookCommand>[1][]) =>
   runbookCommand('13-client-access', ...words)
@@ -67,7 +67,7 @@ export const notReturning = ({ user }: ClientFolder): Problem =>
   })
 
 /** An edit of the file leaves no trace. So the advice to keep the current password comes last, and has a condition. */
-export const wouldReplacePassword = ({ folder, hadOtherPassword }: Client): Problem =>
+export const wouldReplacePassword = (folder: ClientFolder, hadOtherPassword = false): Problem =>
   refused(`The user ${folder.user} does not have the password in its folder`, {
     because: 'replacing the password would lock out a client that uses the current password',
     state: `${folder.user} keeps its password, and its folder does not work yet`,
@@ -87,7 +87,7 @@ export const wouldHarm = ({ message, details }: Problem): Problem =>
     next: ['if the old password must end now, add --now. Otherwise:', details.next],
   })
 
-export const wouldLockOut = ({ user }: ClientFolder, lockouts: Lockout[], starts?: Change): Problem => {
+export const wouldLockOut = ({ user }: ClientFolder, lockouts: Lockout[], isNew = false): Problem => {
   const { because, repair } = causesOf(lockouts)
   return refused(`Not ending the old password of ${user}: that would lock out ${namesOf(lockouts)}`, {
     because,
@@ -100,7 +100,7 @@ export const wouldLockOut = ({ user }: ClientFolder, lockouts: Lockout[], starts
     next: [
       repair,
       "To end it anyway, run this and type the cluster's name:",
-      clientAccess(starts && ['--new-password', user], '--now'),
+      clientAccess(isNew && ['--new-password', user], '--now'),
     ],
   })
 }
@@ -114,18 +114,18 @@ export const changedAgain = ({ user }: ClientFolder): Problem =>
     ],
   })
 
-export const wouldStayLockedOut = ({ user }: ClientFolder, obstacle: Problem, starts?: Change): Problem =>
+export const wouldStayLockedOut = ({ user }: ClientFolder, obstacle: Problem, isNamed: boolean): Problem =>
   refused(obstacle.message, {
     ...obstacle.details,
     state: NO_CHANGE,
     next: [
       obstacle.details.next,
       'To revoke immediately, although that locks the client out:',
-      clientAccess(starts === 'revoke' && ['--revoke', user], '--now'),
+      clientAccess(isNamed && ['--revoke', user], '--now'),
     ],
   })
 
-export const noNodeCanTakeIt = ({ leaving }: Client, lockouts: Lockout[]): Problem => {
+export const noNodeCanTakeIt = (leaving: RecordedNode[], lockouts: Lockout[]): Problem => {
   const { because, repair } = causesOf(lockouts)
   return refused(`Not revoking ${describeNodes(leaving)}: that would also lock out ${namesOf(lockouts)}`, {
     because,

@@ -6,7 +6,6 @@ import { readClients } from '../../clients/plan/read.ts'
 import { askPrograms } from '../../clients/programs/index.ts'
 import { type ClusterState, serving } from '../../cluster/state.ts'
 import { type Findings, fail, warn } from '../finding.ts'
-import type { ClusterReading } from './read.ts'
 
 /** The differences of the plan that 13-client-access would carry out. */
 export const clientDifferences = async (cluster: Cluster): Promise<Problem[]> =>
@@ -22,7 +21,9 @@ const WITH_OLD_PKI: Record<string, typeof fail> = {
   'missing-user': warn,
 }
 
-export function* clientFindings({ clientDifferences, outdatedPki, alarms }: ClusterReading): Findings {
+type Reading = { clientDifferences: Problem[]; outdatedPki?: Problem; alarms: unknown[] }
+
+export function* clientFindings({ clientDifferences, outdatedPki, alarms }: Reading): Findings {
   for (const { kind = '', level, message, details } of clientDifferences) {
     // While etcd refuses writes, every client can fail.
     if (kind === 'node-broken' && alarms.length) continue

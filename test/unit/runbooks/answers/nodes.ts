@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { warning } from '../../../../lib/errors/problem.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { readNodes } from '../../../../runbooks/etcd/clients/nodes/delivery.ts'
@@ -76,6 +76,9 @@ export const NODE_SCENARIOS = {
     const run = () => s.w.run(reportFaults, [], forRun(s.inventory(SETTINGS)))
     return { w: { ...s.w, savepoint: s.savepointOfHosts }, run, folder: s.folder }
   },
+  'a folder with an endpoint that the inventory lacks': on(ACCESS, s =>
+    writeFileSync(s.local('access/billing/etcdctl.env'), 'export ETCDCTL_ENDPOINTS=https://10.0.0.20:2379\n'),
+  ),
   'status with nodes': on('status', s => s.dropEndpoint()),
   '09-restore with the nodes of Patroni': on('09-restore --snapshot latest --confirm-cluster demo', s =>
     s.backUp(),
