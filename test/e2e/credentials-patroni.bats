@@ -231,6 +231,19 @@ has_left() {
   stays_after_playbooks
 }
 
+# The time at which this step has ended in $EVENTS, in seconds.
+end_of() { date +%s -d "$(grep "\"step-end\".*\"$1" "$EVENTS" | grep -oP '"at":"\K[^"]+' | head -n 1)"; }
+revoke() { runbook 13-client-access --revoke pg --yes --json >"$EVENTS"; }
+
+@test '--revoke ends the certificate and the password with two deliveries to each node' {
+  remember_folder
+  EVENTS=$BATS_TEST_TMPDIR/events
+  undisturbed revoke
+  echo "# --revoke has paused Patroni for $(($(end_of 'Resume Patroni') - $(end_of 'Pause Patroni'))) s" >&3
+  [ "$(grep -c '"step-end".*"Deliver the files' "$EVENTS")" = 6 ]
+  is_refused certificate password
+}
+
 @test 'a node loses its access while the disk of the other replica is full' {
   remove_node
   undisturbed meets_full_disk
