@@ -148,9 +148,10 @@ const readForRun = async (run: PlanningRun, client: Client, member?: Host): Prom
   // A node that hangs must not delay an urgent revocation.
   const skipsNodes = isUrgent && (mayRevoke || revokes(change) || hasWaitingCertificate)
   const nodes = member && hasNodes(folder) && !skipsNodes ? await nodesBeforeChange(cluster, client) : []
+  const isShrinking = leaving.length > 0 || change === 'remove-node'
   // Any other node may be the one that runs without an entry.
   const knowsAllNodes =
-    nodes.length > 0 && !leaving.length && nodes.every(one => one.delivery && one.condition !== 'unknown')
+    nodes.length > 0 && !isShrinking && nodes.every(one => one.delivery && one.condition !== 'unknown')
   return gather({
     nodes,
     obstacles: gather({

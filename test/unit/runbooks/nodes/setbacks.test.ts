@@ -5,7 +5,7 @@ import { interrupted } from '../../../../lib/errors/problem.ts'
 import { rejectNewFiles } from '../../simulation/nodes.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { ACCESS, ADDRESSES, assertUnharmed, type Site, siteAt } from './fixture.ts'
-import { billingOn, CERTIFICATE, isRevoked, isRevokedOn, lockedOut, NAME } from './logins.ts'
+import { billingOn, CERTIFICATE, isRevoked, isRevokedOn, lockedOut, NAME, ONLY_PG1 } from './logins.ts'
 
 // What the plan cannot foresee: a step fails, or the operator says no.
 
@@ -73,6 +73,13 @@ describe('A revocation', () => {
       await s.fails(`${command} --now`, edit).catch(error => assert.match(error.message, /has passed/))
       assert.deepEqual(logins, ['10.0.0.11', '10.0.0.12', '10.0.0.13'])
     }
+  })
+
+  test('of a node of Patroni resumes after a kill, although that node still runs', async () => {
+    const s = await siteAt()
+    await s.kill(10, NAME, ONLY_PG1)
+    await s.run(NAME, ONLY_PG1)
+    assert.deepEqual(lockedOut(s), ['pg2'])
   })
 
   test('of a node that leaves is refused without quorum, and the error names --now', async t => {
