@@ -75,7 +75,7 @@ const filesWith = (pattern: RegExp) =>
 test('only the store of a run changes pki/', () => {
   const writers = filesWith(WRITES).filter(path => path !== 'lib/store/store.ts')
   assert.deepEqual(writers, Object.keys(OTHER_WRITERS))
-  assert.deepEqual(filesWith(/\bcreateStore\(/), ['lib/steps/run.ts', 'lib/store/store.ts'])
+  assert.deepEqual(filesWith(/\bcreateStore\(/), ['lib/steps/open-run.ts', 'lib/store/store.ts'])
 })
 
 test('only the fetch of pki/ and 17-adopt --from work without the lock', () => {
