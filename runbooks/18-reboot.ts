@@ -1,6 +1,14 @@
 import { type Options, seconds } from '../lib/cli/options.ts'
 import { EXIT } from '../lib/errors/exit-codes.ts'
-import { allProblems, failed, firstFailure, notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
+import {
+  allProblems,
+  failed,
+  firstFailure,
+  notice,
+  runbookCommand,
+  stopIf,
+  warning,
+} from '../lib/errors/problem.ts'
 import {
   APT_UNATTENDED,
   APT_UPDATE,
@@ -17,7 +25,7 @@ import { sh, withCleanup } from '../lib/steps/script.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { count, names } from '../lib/util/text.ts'
 import { awaitLocalClients, recordLocalClients, unverifiedClients } from './etcd/clients/local-clients.ts'
-import { endProtections } from './etcd/clients/programs/index.ts'
+import { endProtections, PROGRAMS } from './etcd/clients/programs/index.ts'
 import { dependentsOn } from './etcd/cluster/dependent-units.ts'
 import { inspectMember } from './etcd/cluster/state.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
@@ -104,7 +112,7 @@ export default runbook(
       machine => returnToService(run, machine),
       { notes: [] },
     )
-    await endProtections(run)
+    await awaitPrograms(run)
 
     const outdated = options.own.has('upgrade') ? await findUpgrades(run, machines) : []
     const isDue = (machine: Host) =>
@@ -121,8 +129,7 @@ export default runbook(
     for (const machine of planned) {
       if (outdated.includes(machine)) await upgrade(run, machine)
       if (await isDue(machine)) await reboot(run, machine)
-      // A paused Patroni does not start its replica on this machine.
-      await endProtections(run)
+      await awaitPrograms(run)
     }
 
     const marked = options.dryRun
@@ -170,15 +177,22 @@ async function checkAndAsk(run: Run<'upgrade'>, machines: Host[], outdated: Host
   if (members.length) await etcdService(run).diagnose?.()
 
   const outages = await allProblems(machines.map(clientOutage))
+  const effects = (
+    await Promise.all(PROGRAMS.map(one => one.rebootEffects?.(run.cluster, machines) ?? []))
+  ).flat()
   const harm = harmOfStop(run, machines.flatMap(hostsOn), { pauses: await mayProtectClients(run, machines) })
-  await run.checkRealRun('Check the effect on clients', harm, outages)
+  await run.checkRealRun(
+    'Check the effect on clients',
+    harm,
+    outages,
+    effects.map(effect => warning(effect)),
+  )
   await report(notice(`order: ${names(machines)}; one at a time, each verified before the next`))
   const effect = outages.length
     ? 'Clients of a load balancer get no answer while it reboots.'
     : 'Clients reconnect.'
-  await agree(
-    `${effect} ${options.own.has('upgrade') ? 'Upgrade and reboot' : 'Reboot'} ${names(machines)}, one at a time?`,
-  )
+  const action = options.own.has('upgrade') ? 'Upgrade and reboot' : 'Reboot'
+  await agree([effect, ...effects, `${action} ${names(machines)}, one at a time?`].join(' '))
 }
 
 async function upgrade(run: Run<'upgrade'>, machine: Host) {
@@ -234,6 +248,7 @@ async function whileOutOfService(run: Run<'upgrade'>, machine: Host, work: () =>
   const units = loadBalancer ? (await dependentsOn(loadBalancer)).filter(unit => unit.isRunning) : []
   const dependents = units.map(({ name }) => name)
   await recordLocalClients(machine, dependents)
+  for (const { beforeReboot } of PROGRAMS) await beforeReboot?.(machine)
   await machine.change`${await markTurn(machine)}`
   const turn: DrainedWork = async endDrain => {
     if (loadBalancer) await moveVirtualIp(loadBalancer, dependents)
@@ -298,4 +313,10 @@ async function returnToService(run: Run, machine: Host, endDrain?: () => Promise
     await stopIf(waitFor(cluster, () => virtualIpNotOnOneHost(cluster)))
   }
   await awaitLocalClients(machine)
+}
+
+/** A paused Patroni does not start PostgreSQL, so the pause of the run ends first. */
+async function awaitPrograms(run: Run) {
+  await endProtections(run)
+  for (const { afterReboot } of PROGRAMS) await afterReboot?.(run)
 }

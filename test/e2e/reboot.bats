@@ -102,10 +102,3 @@ rebooted() { boots | grep -vxF "$BEFORE" | cut -d ' ' -f 1 | xargs; }
   not_demoted
   unchanged all
 }
-
-@test "G7: a machine with Patroni's primary is detected, and a replica is not" {
-  detected=$(for node in pg1 pg2; do
-    on $node sh <<<"$(<"$ROOT/runbooks/tasks/18-reboot/reboot.sh"); ! runs_patroni_primary || hostname -I"
-  done | xargs)
-  [ "$detected" = "$(on pg1 patroni-node primary)" ]
-}

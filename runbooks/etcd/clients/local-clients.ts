@@ -72,7 +72,7 @@ async function brokenClient(host: Host): Promise<Problem | undefined> {
 }
 
 /** One host of each machine that ssh reaches. */
-const machinesOf = (cluster: Cluster) =>
+export const machinesOf = (cluster: Cluster): Host[] =>
   reachable(hostsOf(cluster)).filter(
     (host, at, all) => all.findIndex(one => one.machine === host.machine) === at,
   )

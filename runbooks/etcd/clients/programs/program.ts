@@ -41,10 +41,18 @@ export type Program = {
   stopRisk?: (state: ClusterState, stop: Stop) => Promise<Problem | undefined>
   /** Protects it, inside a step. Returns whether it has waited. `finish` ends the protection. */
   beforeStop?: (run: Run, hosts?: Host[]) => Promise<boolean>
+
+  // ---- Around a reboot
   /** Why this machine must not reboot. The message completes “Not rebooting etcd1:”. */
   rebootRisk?: (machine: Host) => Promise<Problem | undefined>
   /** The same, if the clients at these addresses lose their only endpoint. */
   cutOffRisk?: (cluster: Cluster, addresses: string[]) => Promise<Problem | undefined>
+  /** Sentences for the question: what the reboots of these machines do to it. */
+  rebootEffects?: (cluster: Cluster, machines: Host[]) => Promise<string[]>
+  /** Records what must work again, inside a step. */
+  beforeReboot?: (machine: Host) => Promise<void>
+  /** Waits until all that is recorded works again. It runs after `finish`. */
+  afterReboot?: (run: Run) => Promise<void>
 
   // ---- Before its credentials end
   /** Protects the clients of these folders. `isUrgent`: a failure is only a warning. `finish` ends the protection. */

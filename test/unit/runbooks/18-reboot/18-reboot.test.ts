@@ -223,7 +223,7 @@ for (const [message, answers, words = []] of [
   [/lb2: it would boot into rescue.target/, { 'lb2 output systemctl get-default': 'rescue.target' }],
   [/lb2: sshd rejects its settings/, { 'lb2 output sshd_errors': 'line 3: Bad configuration option' }],
   [/etcd1: ssh.service is not enabled/, { 'etcd1 unit ssh.service': DISABLED }],
-  [/runs the PostgreSQL primary/, { 'etcd1 output runs_patroni_primary': '' }],
+  [/runs the PostgreSQL primary/, { 'etcd1 output patroni_databases': 'main leads' }],
 ] as [RegExp, Answers, string[]?][])
   test(`refused before any change: ${message.source}`, async () => {
     const w = await site(answers)

@@ -42,23 +42,6 @@ for (const [name, dnf, code, printed] of [
     assert.deepEqual([(await box.run([WITHOUT_APT, sh`${name}`])).code, box.read('printed')], [code, printed])
   })
 
-test('a local user cannot imitate a Patroni primary', async t => {
-  const box = sandbox(t, { '/proc': 'work' })
-  for (const [cgroup, code] of [
-    ['system.slice/patroni.service', 0],
-    ['user.slice/session-1.scope', 1],
-    ['system.slice/cron.service', 1],
-  ] as const) {
-    for (const [pid, words] of ['python3\0/usr/bin/patroni\0', 'postgres: main: walwriter\0'].entries()) {
-      mkdirSync(box.at(`work/${pid}`), { recursive: true })
-      box.write(`work/${pid}/cmdline`, words)
-      box.write(`work/${pid}/status`, 'Uid:\t1000\t1000\n')
-      box.write(`work/${pid}/cgroup`, `0::/${cgroup}\n`)
-    }
-    assert.equal((await box.run([sh`runs_patroni_primary`])).code, code, cgroup)
-  }
-})
-
 test('unfinished and kept-back packages are listed, but not held or removed packages', async t => {
   const box = sandbox(t)
   const printed = async (name: string) => {

@@ -6,6 +6,7 @@ import { parentDirectory } from '../../../../runbooks/03-datadir.ts'
 import { copyServiceResources } from '../../../../runbooks/etcd/backup/restic/service.ts'
 import { brokenClients } from '../../../../runbooks/etcd/clients/local-clients.ts'
 import { withPossiblePassword, withRejectedPassword } from '../../../../runbooks/etcd/clients/passwords.ts'
+import { brokenDatabases } from '../../../../runbooks/etcd/clients/programs/patroni/databases.ts'
 import { lockedOutWatcher } from '../../../../runbooks/etcd/clients/programs/patroni/findings.ts'
 import { conflictingSettings } from '../../../../runbooks/etcd/cluster/conflicting-settings.ts'
 import { isAheadOf } from '../../../../runbooks/etcd/cluster/data-comparison.ts'
@@ -42,6 +43,8 @@ export const RARE_ANSWERS = {
   'etcd1 text /var/lib/etcd-runbooks/clients': '{"clients":["patroni","app.service"]}',
   'unit app.service': { ActiveState: 'active', MainPID: '9' },
   connected_programs: 'patroni',
+  'etcd1 text /var/lib/etcd-runbooks/databases': '{"scopes":["main"]}',
+  patroni_databases: 'main runs',
   ...pick('look_up_srv', 'resolve_names', 'users_and_roles', 'refused_requests'),
   login_error: '',
   'getent ahosts etcd1': '10.0.0.11',
@@ -102,6 +105,7 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
   detectClients(member),
   lockedOutWatcher({ ...member.cluster, access: { pg: { ...GATEWAY_CLIENT.crm, patroni: '/service/' } } }),
   allProblems(brokenClients(member.cluster)),
+  allProblems(brokenDatabases(member.cluster)),
   withRejectedPassword(like(member, { cluster: { ...member.cluster, access: GATEWAY_CLIENT } })),
   withPossiblePassword(member, ['root']),
   installedCompanyRoot({ ...member.cluster, pki: { ...member.cluster.pki, from: '/srv/certificates' } }),

@@ -78,7 +78,7 @@ describe('--allow-downtime', () => {
   test('does not pause for the reboot of the primary, which then needs its failover', async () => {
     const s = await withOldPatroni()
     s.w.forge(({ name }, query, honest) =>
-      name === 'etcd3' && query.includes('runs_patroni_primary') ? '' : honest,
+      name === 'etcd3' && query.includes('patroni_databases') ? 'main leads' : honest,
     )
     await s.run('18-reboot --limit etcd2,etcd3 --allow-downtime')
     assert.deepEqual(s.actions(STOP), ['txn', 'reboot', 'txn', 'reboot'])

@@ -3,10 +3,11 @@ import { wrongNamespace } from '../namespace.ts'
 import type { Program } from '../program.ts'
 import { findForAuth, inOtherNamespace } from './authentication.ts'
 import { RESTART_VIP_MANAGER } from './commands.ts'
+import { awaitDatabases, brokenDatabases, recordDatabases } from './databases.ts'
 import { findings, missedNodes } from './findings.ts'
 import { layout, places } from './layout.ts'
 import { endPauses, pauseBeforeEnd } from './pause.ts'
-import { cutOffRisk, rebootRisk } from './reboot.ts'
+import { cutOffRisk, rebootEffects, rebootRisk } from './reboot.ts'
 import { restore } from './restore.ts'
 import { NAMESPACE } from './search.ts'
 import { demotionRisk, pauseBeforeStop } from './stop.ts'
@@ -44,10 +45,13 @@ export const patroni: Program = {
   beforeStop: pauseBeforeStop,
   rebootRisk,
   cutOffRisk,
+  rebootEffects,
+  beforeReboot: recordDatabases,
+  afterReboot: awaitDatabases,
   beforeEnd: pauseBeforeEnd,
   find: findForAuth,
   finish: endPauses,
   restore,
-  findings,
+  findings: (state, nodes) => [findings(state, nodes), brokenDatabases(state)],
   remarks: inOtherNamespace,
 }

@@ -21,6 +21,8 @@ export type PatroniKeys = {
   isInitialized: boolean
   config?: Key
   marker?: Key
+  /** Its field `sync_standby` has the names of the synchronous standbys. */
+  sync?: Key
   /** `value` is the name of the node. */
   leader?: Key
   /** By name, the nodes that have reached etcd within Patroni's `ttl`. */
@@ -65,6 +67,7 @@ export const readPatroniKeys = async (cluster: Cluster, prefix: string): Promise
     isInitialized: keys.has('initialize'),
     config: keys.get('config'),
     marker: keys.get(PAUSE_MARKER),
+    sync: keys.get('sync'),
     leader: keys.get('leader'),
     nodes: new Map(
       entries.flatMap(([name, key]) => (name.startsWith('members/') ? [[name.slice(8), key]] : [])),

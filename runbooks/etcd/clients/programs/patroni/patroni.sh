@@ -36,10 +36,6 @@ upstream_of() { # DATA_DIRECTORY CONFIG_DIRECTORY: prints the host that a replic
   done
 }
 
-runs_patroni_primary() { # a PostgreSQL replica has no WAL writer
-  runs_service '/bin/patron[i]$' && runs_service '^postgres: .*walwriter'
-}
-
 # patronictl repeats a refused login forever, if etcd's answer lacks the field `error`, as in Debian's 3.5.16. Only its log shows that.
 # Shown as: check that $2 reaches etcd with $3, as the user $1
 list_patroni() { # USER PATRONICTL CONFIG

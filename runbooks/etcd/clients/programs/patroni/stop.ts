@@ -127,7 +127,7 @@ export const demotionRisk = async (
     return (
       unread ??
       (active[0] &&
-        notice(`The run pauses Patroni (${prefixes}) while members stop. PostgreSQL stays writable`))
+        notice(`The run pauses Patroni (${prefixes}) while members stop, so it does not demote PostgreSQL`))
     )
 
   const described = atRisk.map(hitsAll ? ({ prefix }) => `Patroni (${prefix})` : describeOutdated)
