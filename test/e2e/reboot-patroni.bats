@@ -46,7 +46,7 @@ boot_of() { on "$1" cat /proc/sys/kernel/random/boot_id; }
   on etcd1 systemd-run --unit writer --uid postgres sh -c 'while sleep 0.1; do psql -qc "insert into rows default values"; done'
   run -0 runbook 18-reboot --yes --limit etcd2
   streams etcd2
-  [[ $output == *'While the synchronous standby of /postgresql-common/17-main/ reboots (now etcd2), commits wait up to 5 s'* ]]
+  [[ $output == *'While the synchronous standby of /postgresql-common/17-main/ reboots (now etcd2), commits wait for about 5 s'* ]]
   [[ $output != *'stays writable'* ]]
   on etcd1 systemctl stop writer
   gap=$(sql etcd1 'select round(1000 * extract(epoch from max(gap))) from (select at - lag(at) over (order by at) as gap from rows) as gaps')

@@ -85,7 +85,7 @@ describe('The question and the dry run name the gap of a synchronous standby', (
   const STANDBY = '{"leader":"pg1","sync_standby":"pg2"}'
   for (const [config, sync, gap] of [
     [{}, '{"leader":"pg1","sync_standby":null}', undefined],
-    [{ loop_wait: 3 }, STANDBY, /standby of .service.main. reboots \(now pg2\), commits wait up to 3 s\./],
+    [{ loop_wait: 3 }, STANDBY, /standby of .service.main. reboots \(now pg2\), commits wait for about 3 s\./],
     [{ synchronous_mode_strict: true }, STANDBY, /If no other replica streams, they wait until one does/],
     [{ postgresql: { parameters: { synchronous_standby_names: '*' } } }, '{}', /until it streams again/],
   ] as const)

@@ -33,7 +33,7 @@ async function commitGap(cluster: Cluster, { prefix }: Patroni) {
     // Patroni chooses another standby in its next loop.
     const seconds = Number.isInteger(loop_wait) ? loop_wait : 10
     return [
-      `While the synchronous standby of ${prefix} reboots (now ${standbys}), commits wait up to ${seconds} s.`,
+      `While the synchronous standby of ${prefix} reboots (now ${standbys}), commits wait for about ${seconds} s.`,
       synchronous_mode_strict ? 'If no other replica streams, they wait until one does.' : [],
     ].flat()
   }
