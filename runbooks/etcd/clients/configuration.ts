@@ -41,6 +41,7 @@ const clientValues = (cluster: ClusterSpec, folder: ClientFolder, password = '')
     mayWrite: access.write.length > 0,
     firstPrefix: access.write[0] ?? access.read[0] ?? '/',
     namespace: access.patroni ?? access.apisix ?? '',
+    scope: access.scope ?? '',
     memberUrls: members,
     loadBalancerUrls: loadBalancers,
     memberHosts: cluster.members.map(({ address }) => bracket(address)),

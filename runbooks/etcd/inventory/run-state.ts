@@ -37,6 +37,8 @@ export interface RunState {
   readonly acceptedData: Map<string, { hasAllWrites: boolean }>
   /** The prefixes of Patroni that this run has paused, in case etcd no longer shows their markers. */
   readonly pausedPrefixes: Set<string>
+  /** This run has stopped a member without which no client is served. */
+  hadOutage?: boolean
 }
 
 export const newRunState = (): RunState => ({

@@ -1,4 +1,4 @@
-import { NO_CHANGE, paste, refused } from '../../../lib/errors/problem.ts'
+import { NO_CHANGE, paste, refused, stopIf } from '../../../lib/errors/problem.ts'
 import { ifUnread } from '../../../lib/ssh/read-error.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
@@ -18,6 +18,7 @@ import {
   serialsToRevoke,
   waitingCertificates,
 } from '../../etcd/clients/plan/change.ts'
+import { askPrograms } from '../../etcd/clients/programs/index.ts'
 import { MOST_USERS } from '../../etcd/clients/users.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import {
@@ -66,8 +67,9 @@ async function retireCertificates(run: Run<'revoke-unlisted'>): Promise<void> {
 }
 
 /** Ends the access of all that the inventory no longer lists, and the revoked certificates that wait for no delivery. */
-export async function revokeWithoutPlan(run: Run<'revoke-unlisted' | 'revoke'>): Promise<void> {
+export async function revokeWithoutPlan(run: Run<'revoke-unlisted' | 'revoke' | 'now'>): Promise<void> {
   const { cluster, members, options } = run
+  if (!options.own.has('now')) await stopIf(askPrograms(({ stillNeeded }) => stillNeeded?.(cluster)))
   const removed = removedClients(cluster)
   await retireCertificates(run)
   await deleteUsers(run, removed)

@@ -165,6 +165,18 @@ export const nodeOutput = (m: ClientMachine, script: string): string | undefined
       .split(',')
       .map(property => `${property}=${m.properties![unit]![property] ?? ''}`)
       .join('\n')
+  const [, pattern] = /^systemctl show --all .* '(\S+)\*\.service'$/.exec(script) ?? []
+  if (pattern)
+    return Object.entries(m.programs ?? {})
+      .filter(([unit]) => unit.startsWith(pattern))
+      .map(([unit, { user, command, more = [] }]) =>
+        [
+          ...[`Id=${unit}`, `UnitFileState=${m.files.has(`enabled ${unit}`) ? 'enabled' : 'disabled'}`],
+          ...[`ActiveState=${m.properties![unit]!['ActiveState'] ?? 'inactive'}`, `User=${user}`],
+          ...[`ExecStart={ argv[]=${command.join(' ')} ; pid=0 }`, ...more],
+        ].join('\n'),
+      )
+      .join('\n\n')
   if (name === 'describe_programs')
     return running(m)
       .filter(program => program.name === words[0])
@@ -201,6 +213,7 @@ export const NODE_FUNCTIONS: ShellFunctions = {
   ...Object.fromEntries(
     Object.values(UNITS).map(unit => [`systemctl restart ${unit}`, (m: Machine) => startProgram(m, unit)]),
   ),
+  wait_settled: () => {},
   can_read: () => {},
   backdate_as: () => {},
   remove_with_copies: (m, [, path]) => {

@@ -29,6 +29,8 @@ export type PatroniMachine = ClientMachine & {
     upstream?: string
     /** Its loop does not run, but its keys have not expired yet. */
     hangs?: boolean
+    /** The virtual IP that it has now. */
+    virtualIp?: string
   }
 }
 
@@ -108,7 +110,8 @@ postgresql:
   config_dir: /etc/postgresql/17/main
 `
     writeFile(m, PATRONI_FILE, settings)
-    writeFile(m, VIP_FILE, `VIP_KEY="${PREFIX}leader"\nVIP_TYPE=etcd3\nVIP_ENDPOINT=http://${endpoint}\n`)
+    const trigger = `VIP_KEY="${PREFIX}leader"\nVIP_HOST=${name}\n`
+    writeFile(m, VIP_FILE, `${trigger}VIP_TYPE=etcd3\nVIP_ENDPOINT=http://${endpoint}\n`)
     addProgram(m, UNITS.patroni, {
       ...{ name: 'patroni', user: 'postgres' },
       command: ['/usr/bin/python3', '/usr/bin/patroni', PATRONI_FILE],
@@ -157,6 +160,8 @@ postgresql:
   )
 
   const output = (m: Machine, script: string): string | undefined => {
+    const { virtualIp } = (m as PatroniMachine).patroni ?? {}
+    if (script === 'ip -o addr show' && virtualIp) return `2: eth0 inet ${virtualIp}/24`
     if (script.startsWith('has_database') && 'patroni' in m) return ''
     if (script.startsWith('upstream_of') && 'patroni' in m)
       return (m as PatroniMachine).patroni.upstream ?? ''

@@ -12,8 +12,10 @@ import type { Condition, Layout, NodeState } from './layout.ts'
 
 // Whether the client on a node works. A unit that has run since its start costs no read of its own.
 
-/** The states for which `systemctl is-enabled` exits with 0. */
-const ENABLED = /^(enabled|static|indirect|generated|alias|transient)/
+/** Whether `systemctl is-enabled` exits with 0. */
+export const isEnabled = ({ UnitFileState = '' }: Unit): boolean =>
+  /^(enabled|static|indirect|generated|alias|transient)/.test(UnitFileState)
+
 /** Seconds for the probes of one machine. Each needs at most 35 s: see health.sh. */
 const TIMEOUT = 90
 
@@ -71,8 +73,9 @@ const fault = (node: Host, folder: ClientFolder, what: string, details: Problem[
 
 /** Undefined for a unit that is not enabled. */
 async function unitFault(node: Host, folder: ClientFolder, unit: string): Promise<Problem | undefined> {
-  const { ActiveState, UnitFileState = '', Result = 'success', ExecMainStatus } = await node.unit(unit)
-  if (!ENABLED.test(UnitFileState)) return
+  const state = await node.unit(unit)
+  if (!isEnabled(state)) return
+  const { ActiveState, Result = 'success', ExecMainStatus } = state
   const because =
     Result === 'success'
       ? 'its process exits soon after each start'

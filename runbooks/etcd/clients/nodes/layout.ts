@@ -19,6 +19,8 @@ export type NodeFile = Partial<Attributes> & {
   keepsCopy?: boolean
   /** The processes already have what this new file stands for. So it is dated before their start. */
   isLoaded?: boolean
+  /** Only the runs read it. So an old one is not a fault of the client. */
+  isRecord?: boolean
   /** The operator must agree to it. */
   changesEndpoints?: boolean
   /** Only --adopt replaces the old file. */

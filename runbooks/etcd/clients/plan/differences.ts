@@ -1,6 +1,6 @@
 import { type Advice, failed, type Problem, runbookCommand, warning } from '../../../../lib/errors/problem.ts'
 import { listedFew } from '../../../../lib/util/text.ts'
-import { isOutdated, obstacleOf } from '../nodes/delivery.ts'
+import { obstacleOf } from '../nodes/delivery.ts'
 import type { NodeState } from '../nodes/layout.ts'
 import { revokes } from './change.ts'
 import type { Client, Reading } from './read.ts'
@@ -53,8 +53,10 @@ function* ofUser({ folder, user, change, unread, hasPassword }: Client, { isRest
 function* ofNode(state: NodeState) {
   const { node, folder, delivery, faults } = state
   const obstacle = obstacleOf(state)
-  if (isOutdated(state)) {
-    const changed = delivery!.changes.map(({ resource }) => resource)
+  const records = delivery?.files.flatMap(({ path, isRecord }) => (isRecord ? `file ${path}` : []))
+  const changed =
+    delivery?.changes.map(({ resource }) => resource).filter(one => !records!.includes(one)) ?? []
+  if (changed.length || (delivery && state.isResumed)) {
     const what = listedFew(changed, 3) || 'its last change is not verified'
     yield difference('node-outdated', `${folder.user} on ${node.name} is out of date: ${what}`)
   } else if (obstacle?.level === 'warn') {

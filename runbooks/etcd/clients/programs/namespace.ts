@@ -27,22 +27,55 @@ export type Namespace = {
 /** A client can make up any number of clusters. */
 const MAX_LINES = 20
 
-/** Whether a client with this entry works with the keys below `prefix`. */
-export const leadsTo = (access: Access, { key, namespacesOf }: Namespace, prefix: string): boolean =>
-  namespacesOf(prefix).some(namespace => namespace === access[key])
+/** The keys of a client: a whole namespace, or one scope in it. */
+type Place = { namespace?: string; scope?: string }
+
+const placeOf = (access: Access, { key }: Namespace): Place => ({
+  namespace: access[key],
+  scope: access.scope,
+})
+
+const pathOf = ({ namespace, scope }: Place) => (scope ? `${namespace}${scope}/` : namespace)
+
+const includes = (place: Place, { namespacesOf }: Namespace, prefix: string) =>
+  namespacesOf(prefix).some(one => one === place.namespace) && prefix.startsWith(pathOf(place)!)
+
+const entriesFor = ({ access = {} }: ClusterSpec, program: Namespace, prefix: string) =>
+  Object.values(access).filter(one => includes(placeOf(one, program), program, prefix))
+
+/** Whether a client with this entry works with the keys below `prefix`. A client for one scope outranks that of its namespace. */
+export const leadsTo = (cluster: ClusterSpec, access: Access, program: Namespace, prefix: string): boolean =>
+  includes(placeOf(access, program), program, prefix) &&
+  (Boolean(access.scope) || !entriesFor(cluster, program, prefix).some(({ scope }) => scope))
 
 /** The line under `access` for the keys below `prefix`. Without a name, it is for a further client. */
-export const accessLine = ({ key, namespacesOf }: Namespace, prefix: string, name?: string): string => {
+export const accessLine = (
+  cluster: ClusterSpec,
+  program: Namespace,
+  prefix: string,
+  name?: string,
+): string => {
+  const { key, namespacesOf } = program
   const [namespace = ''] = namespacesOf(prefix)
-  const words = new Set([key, ...(namespace.toLowerCase().match(/[a-z\d]+/g) ?? [])])
-  return `${name ?? [...words].join('-')}: { ${key}: ${namespace} }`
+  const hasScopes = Object.entries(cluster.access ?? {}).some(
+    ([user, other]) => other.scope && (user === name || other[key] === namespace),
+  )
+  const [scope] = hasScopes ? prefix.slice(namespace.length).split('/') : []
+  const words = new Set([key, ...((scope || namespace).toLowerCase().match(/[a-z\d]+/g) ?? [])])
+  const ofScope = scope ? `, scope: ${/^[\d.]+$/.test(scope) ? `"${scope}"` : scope}` : ''
+  return `${name ?? [...words].join('-')}: { ${key}: ${namespace}${ofScope} }`
 }
 
 /** The client with the keys below `prefix`. `paths` names its folders, and is empty if the inventory lacks it. */
 export const clientAt = (cluster: ClusterSpec, program: Namespace, prefix: string) => {
-  const folders = clientFolders(cluster).filter(({ access }) => leadsTo(access, program, prefix))
+  const folders = clientFolders(cluster).filter(({ access }) => leadsTo(cluster, access, program, prefix))
   const paths = folderPaths(cluster, folders).join(' or ')
-  return { name: `${program.title} (${prefix})`, folders, paths, accessLine: accessLine(program, prefix) }
+  return {
+    name: `${program.title} (${prefix})`,
+    folders,
+    paths,
+    accessLine: accessLine(cluster, program, prefix),
+  }
 }
 
 export const lockedOutWithoutFolder = ({ name, folders, accessLine }: FoundClient): Problem | undefined =>
@@ -55,12 +88,17 @@ export const lockedOutWithoutFolder = ({ name, folders, accessLine }: FoundClien
         ],
       })
 
-/** The value that the folder has now. A killed run can leave only the previous folder. */
-const writtenNamespace = (folder: ClientFolder, { file }: Namespace): string | undefined =>
+/** The values in the `file` of a folder. */
+export const placeIn = (text = ''): Place => ({
+  namespace: /^ *(?:namespace|prefix): ["']?([\w./-]+)/m.exec(text)?.[1]?.replace(/\/?$/, '/'),
+  scope: /^scope: ["']?([\w.-]+)/m.exec(text)?.[1],
+})
+
+/** The values that the folder has now. A killed run can leave only the previous folder. */
+const writtenPlace = (folder: ClientFolder, { file }: Namespace): Place =>
   [folder.path, ...folder.previous().reverse()]
-    .map(path => folder.store.textOf(join(path, file)) ?? '')
-    .map(text => /^ *(?:namespace|prefix): ["']?([\w./-]+)/m.exec(text)?.[1]?.replace(/\/?$/, '/'))
-    .find(Boolean)
+    .map(path => placeIn(folder.store.textOf(join(path, file))))
+    .find(({ namespace }) => namespace) ?? {}
 
 /**
  * Refuses a folder that may lead its program away from its keys. The keys do not show which client belongs to which cluster,
@@ -73,26 +111,32 @@ export const wrongNamespace = async (
 ): Promise<Problem | undefined> => {
   const { cluster, options } = run as Run<string>
   const { user, access } = folder
-  const { key, title, harm, namespacesOf } = program
+  const { title, harm } = program
   const member = await memberToSearch(await inspect(cluster))
   const found = member && (await findPrefixes(member, program.prefixesIn))
   const prefixes = found?.prefixes ?? []
-  const written = writtenNamespace(folder, program)
-  const isKept = written === access[key]
-  const hasKeys = prefixes.some(prefix => leadsTo(access, program, prefix))
+  const [wanted, written] = [placeOf(access, program), writtenPlace(folder, program)]
+  const isKept = written.namespace === wanted.namespace && written.scope === wanted.scope
+  const hasKeys = prefixes.some(prefix => includes(wanted, program, prefix))
   // A client chooses its keys, and must not stop its own revocation with them.
   if (isKept && (hasKeys || hasRevokedCertificate(cluster, folder))) return
 
   const state = `the folder of ${user} was not written`
-  const left = prefixes.filter(prefix => !hasKeys && namespacesOf(prefix).includes(written ?? ''))
-  const listed = new Set(Object.values(cluster.access ?? {}).map(other => other[key]))
-  const unlisted = prefixes.filter(prefix => !namespacesOf(prefix).some(one => listed.has(one)))
+  const hadAccess = (prefix: string) => includes(written, program, prefix)
+  const left = hasKeys ? [] : prefixes.filter(hadAccess)
+  // A scope that has keys names its cluster. So the other clusters count only if they lose this client.
+  const unlisted = prefixes.filter(
+    prefix =>
+      !entriesFor(cluster, program, prefix).length && (!wanted.scope || !hasKeys || hadAccess(prefix)),
+  )
   const used = left.length ? left : unlisted
   const lines = (name?: string): Advice =>
-    [...new Set(used.map(prefix => accessLine(program, prefix, name)))].slice(0, MAX_LINES).map(paste)
+    [...new Set(used.map(prefix => accessLine(cluster, program, prefix, name)))]
+      .slice(0, MAX_LINES)
+      .map(paste)
   if (used.length)
     return refused(
-      `${user} has ${access[key]} in the inventory, but etcd has keys of ${title} in ${listedFew(used)}`,
+      `${user} has ${pathOf(wanted)} in the inventory, but etcd has keys of ${title} in ${listedFew(used)}`,
       {
         because: harm,
         state,
@@ -102,13 +146,14 @@ export const wrongNamespace = async (
           left.length
             ? `For a new ${title} cluster, add a client with another name.`
             : [`If ${user} is for another ${title} cluster, keep its line, and add:`, lines()],
+          `If no ${title} uses these keys any more, delete them.`,
         ],
       },
     )
 
   const isChecked = found !== undefined && !found.unread
   if (isChecked || isKept || hasKeys || (found && options.own.has('clients-updated'))) return
-  return refused(`Cannot list the keys to check that ${title} uses ${access[key]}`, {
+  return refused(`Cannot list the keys to check that ${title} uses ${pathOf(wanted)}`, {
     because: harm,
     state,
     next: found

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { allNodes, type HostSpec, ipAddressesOf, nodeSpecs } from '../cluster.ts'
+import { allNodes, type HostSpec, ipAddressesOf, nodeSpecs, patroniPrefix } from '../cluster.ts'
 import { UNIT } from '../paths.ts'
 import type { Check } from './reporter.ts'
 
@@ -14,7 +14,12 @@ const keys: Check = ({ access = {} }, { keyError }) => {
       keyError(`access.${name}.${key} ${message}`, `access.${name}.${key}`)
     const program = client.patroni ? 'Patroni' : client.kubernetes && 'kube-apiserver'
     const given = FOR_OTHER_PROGRAMS.filter(key => client[key] !== undefined)
-    if (!client.nodes) {
+    if (client.scope && !client.patroni)
+      refuse(
+        'scope',
+        'has no effect without `patroni`. Add Patroni’s namespace, such as `patroni: /service/`',
+      )
+    else if (!client.nodes) {
       const [key] = [...given, ...(client.ssh ? ['ssh'] : [])]
       if (key) refuse(key, 'has no effect without `nodes`. Add the addresses of the client’s machines')
     } else if (client.apisix)
@@ -38,13 +43,17 @@ const machines: Check = (cluster, { error }) => {
     for (const node of nodeSpecs(cluster, client)) {
       const refuse = (message: string) =>
         error(`access.${name}: ${node.name} ${message}`, `access.${name}.nodes`)
-      const place = `${node.machine} ${client.patroni ? `patroni ${client.patroni}` : (client.directory ?? 'kubernetes')}`
+      const place = `${node.machine} ${client.patroni ? `patroni ${patroniPrefix(client)}` : (client.directory ?? 'kubernetes')}`
       const [owner, login = node.ssh] = [owners.get(place), logins.get(node.machine)]
       if (owner === name) refuse('is listed twice')
       else if (node.address === cluster.virtualAddress?.address)
         refuse('is the virtual IP, which moves between machines. Write the address of each machine')
       else if (owner)
-        refuse(`is also a node of ${owner}, which would get the same files. Keep it for one of them`)
+        refuse(
+          client.patroni
+            ? `is also a node of ${owner}, which has the same keys. Give each client its own \`scope\``
+            : `is also a node of ${owner}, which would get the same files. Keep it for one of them`,
+        )
       else if (!isDeepStrictEqual(login, node.ssh))
         refuse('is also a node of another client. Give both the same `ssh`')
       else if (firewall.tool !== 'off' && firewall.clients && !ipAddressesOf(node).length)

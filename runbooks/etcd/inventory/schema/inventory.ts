@@ -127,6 +127,11 @@ const access = section({
     about: 'Namespace of a Patroni client. It gets a password, patroni.yml and variables for autobase.',
     type: text('a namespace with both slashes, such as /service/', /^\/([\w.-]+\/)*$/),
   },
+  scope: {
+    about:
+      'Scope of one Patroni cluster. The client may then use only the keys of that cluster. Default: every scope in its namespace.',
+    type: text('the scope in Patroni’s settings, such as main', /^\w[\w.-]{0,99}$/),
+  },
   apisix: {
     about: 'Key prefix of an APISIX client. It gets a password and config.yaml.',
     type: text('a key prefix with both slashes, such as /apisix/', /^\/([\w.-]+\/)+$/),
@@ -225,7 +230,7 @@ const cluster = section({
       'Clients by name, each with its program (`patroni`, `apisix`, `kubernetes`), its writable key prefixes, or a map of `write`, `read` and `all`. Only in the map may a prefix end without a slash. 13-client-access writes their certificates and configuration, and revokes clients that you remove. Until it switches authentication on, every client certificate has full access.',
     type: mapOf('client', userRule, shorthand('write', access, shortAccess), 1000),
     example: {
-      'pg-main': { patroni: '/service/', nodes: ['10.0.0.41', '10.0.0.42'] },
+      'pg-main': { patroni: '/service/', scope: 'main', nodes: ['10.0.0.41', '10.0.0.42'] },
       production: { kubernetes: true },
       billing: '/billing/',
     },

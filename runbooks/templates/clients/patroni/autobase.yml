@@ -4,6 +4,9 @@ dcs_type: etcd
 dcs_exists: true
 etcd_tls_enable: true
 patroni_etcd_namespace: {{ namespace | remove_first: '/' | remove_last: '/' | yaml }}
+{% if scope != '' %}
+patroni_cluster_name: {{ scope | yaml }}
+{% endif %}
 patroni_etcd_hosts:
   {% for host in memberHosts %}
   - host: {{ host | yaml }}

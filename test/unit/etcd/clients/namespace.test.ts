@@ -40,6 +40,9 @@ for (const [wrong, right, keys] of [
   ['patroni: /', 'patroni: /service/', patroniKeys('/service/main/')],
   ['patroni: /service/main/', 'patroni: /service/', patroniKeys('/service/main/')],
   ['patroni: /db/', 'patroni: /service/', patroniKeys('/service/citus/0/', '/service/citus/1/')],
+  ['patroni: /service/, scope: db', 'patroni: /service/, scope: db2', patroniKeys('/service/db2/')],
+  ['patroni: /db/, scope: citus', 'patroni: /service/, scope: citus', patroniKeys('/service/citus/0/')],
+  ['patroni: /service/, scope: db', 'patroni: /service/, scope: "17"', patroniKeys('/service/17/')],
   ['apisix: /gateway/', 'apisix: /apisix/', { '/apisix/routes/1': {} }],
 ] as const)
   test(`no folder is written with ${wrong} until the inventory has the printed ${right}`, async () => {
@@ -55,6 +58,11 @@ test('a second Patroni gets its own namespace once the first is listed', async (
   const [, first] = (await apply('second: { patroni: /second/ }'))!
   assert.equal(await apply('second: { patroni: /second/ }', first!), undefined)
   assert.match(fileOf('second', 'patroni.yml'), /^namespace: \/second\/$/m)
+})
+
+test('a scope that has keys needs no client for the other scopes', async () => {
+  const { apply } = await siteWith(patroniKeys('/service/a/', '/service/b/'))
+  assert.equal(await apply('a: { patroni: /service/, scope: a }'), undefined)
 })
 
 test('a folder does not get the namespace of another Patroni', async () => {

@@ -26,7 +26,7 @@ const OWN_PATHS = [
   /^unit etcd.service/,
   /^output (describe_process|readlink -f|find_etcd(_data|ctl)|manual_mounts|has_raft_snapshot|sed .*(TEXTFILES|DIRECTORY))/,
   // On the node of a client.
-  /^output (describe_programs|manifests_with_etcd|readlink -m|ignore_missing find -H)/,
+  /^output (describe_programs|systemctl show --all|manifests_with_etcd|readlink -m|ignore_missing find -H)/,
   /^text .*(\/patroni\/config\.yml|\/programs\.json)$/,
 ]
 

@@ -6,7 +6,7 @@ import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import type { Settings } from '../../../reliability/features/world.ts'
 import { addPod, type PodMachine } from '../../simulation/kubelet.ts'
 import { addApiserver, crashUnit, failUnit, UNITS, writeFile } from '../../simulation/nodes.ts'
-import { PATRONI_FILE } from '../../simulation/patroni.ts'
+import { PATRONI_FILE, VIP_FILE } from '../../simulation/patroni.ts'
 import { ACCESS, SETTINGS, type Site, siteAt } from '../nodes/fixture.ts'
 import type { Scenario } from './replay.ts'
 
@@ -79,6 +79,12 @@ export const NODE_SCENARIOS = {
   'a folder with an endpoint that the inventory lacks': on(ACCESS, s =>
     writeFileSync(s.local('access/billing/etcdctl.env'), 'export ETCDCTL_ENDPOINTS=https://10.0.0.20:2379\n'),
   ),
+  'status with a failed vip-manager that no run has seen': on('status', s => {
+    const m = s.on('pg2')
+    writeFile(m, VIP_FILE, s.textOn('pg2', VIP_FILE)!.replace(/VIP_HOST=.*/, 'VIP_IP=10.0.0.250'), '0640')
+    m.files.delete('/var/lib/etcd-runbooks/nodes/demo/pg/programs.json')
+    failUnit(m, UNITS.vipManager)
+  }),
   'status with nodes': on('status', s => s.dropEndpoint()),
   '09-restore with the nodes of Patroni': on('09-restore --snapshot latest --confirm-cluster demo', s =>
     s.backUp(),

@@ -274,6 +274,10 @@ export const ROWS: Row[] = [
     apisix: '/a/',
     kubernetes: true,
   }).map(([key, value]) => row(`access.app.${key}`, value, { setsUp: /user grant-role app / })),
+  row('access.app.scope', 'db', {
+    also: { 'access.app.patroni': '/a/' },
+    setsUp: /grant-permission app readwrite \/a\/db\/ /,
+  }),
   row('access.app.httpGateway', true, {
     also: { 'access.app.write': '/a/' },
     setsUp: /user add app --interactive=false/,

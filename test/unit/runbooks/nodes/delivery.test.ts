@@ -39,7 +39,7 @@ describe('A delivery', () => {
       parseYaml(s.inFolder('pg', 'patroni.yml'))!['etcd3'],
     )
     assert.deepEqual(parseEnvironment(s.textOn('pg1', VIP_FILE)!), {
-      ...{ VIP_KEY: '/service/main/leader', VIP_TYPE: 'etcd3' },
+      ...{ VIP_KEY: '/service/main/leader', VIP_HOST: 'pg1', VIP_TYPE: 'etcd3' },
       ...parseEnvironment(s.inFolder('pg', 'vip-manager.env')),
     })
     assert.equal(await s.run(ACCESS), 0)

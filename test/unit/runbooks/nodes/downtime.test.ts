@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { writeFile } from '../../simulation/nodes.ts'
+import { PATRONI_FILE } from '../../simulation/patroni.ts'
 import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, assertUnharmed, newSite, SETTINGS, type Site, siteAt } from './fixture.ts'
 
@@ -36,18 +38,36 @@ describe('--allow-downtime', () => {
     assert.deepEqual(s.actions(STOP), RESTARTS)
   })
 
-  test('pauses any Patroni for the outage of a single member', slowTest(), async () => {
+  test(
+    'pauses any Patroni for the outage of a single member, and restarts vip-manager',
+    slowTest(),
+    async () => {
+      const s = await oneMember()
+      s.w.machines.get('10.0.0.11:22')!.size = 1e9
+      for (const [command, action] of [
+        ['14-maintenance', 'defrag'],
+        ['04-cluster --restart', 'restart'],
+        ['18-reboot', 'reboot'],
+      ]) {
+        await s.run(`${command} --allow-downtime`)
+        assert.deepEqual(
+          s.actions(STOP),
+          ['txn', action, 'txn', 'pg1 restart vip-manager', 'pg2 restart vip-manager'],
+          command,
+        )
+        assertUnharmed(s, command)
+      }
+    },
+  )
+
+  test('restarts no vip-manager of another etcd, and warns of a node that is off', slowTest(), async () => {
     const s = await oneMember()
-    s.w.machines.get('10.0.0.11:22')!.size = 1e9
-    for (const [command, action] of [
-      ['14-maintenance', 'defrag'],
-      ['04-cluster --restart', 'restart'],
-      ['18-reboot', 'reboot'],
-    ]) {
-      await s.run(`${command} --allow-downtime`)
-      assert.deepEqual(s.actions(STOP), ['txn', action, 'txn'], command)
-      assertUnharmed(s, command)
-    }
+    const { text = '', mode, owner, group } = s.on('pg1').files.get(PATRONI_FILE)!
+    writeFile(s.on('pg1'), PATRONI_FILE, text.replace('10.0.0.11', '10.0.7.1'), mode, owner, group)
+    s.turnOff('pg2')
+    assert.match((await s.fails('04-cluster --restart --allow-downtime')).text, /uses another etcd/)
+    assert.doesNotMatch(s.actions().join(), /vip-manager/)
+    assert.match(printed(s), /vip-manager was not restarted on 10.0.0.43 after the outage/)
   })
 
   test('warns of that outage without nodes', async () => {

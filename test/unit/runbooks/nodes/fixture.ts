@@ -61,7 +61,7 @@ export const newSite = (settings = SETTINGS) => {
     findings: async () => {
       await run('status').catch(error => assert.equal(error.exit, 1, error))
       const { findings } = w.events.find(event => event.event === 'status')!
-      const own = findings.filter(({ kind }) => /^(node-|patroni-paused|unreadable)/.test(kind))
+      const own = findings.filter(({ kind }) => /^(node-|vip-|patroni-paused|unreadable)/.test(kind))
       return own.map(({ level, kind, message }) => named(`${level} ${kind}: ${message}`))
     },
     /** The commands of the last run that the clients notice, such as `pg2 restart patroni`. `txn` starts or ends a pause. */

@@ -1,11 +1,12 @@
 import { posix } from 'node:path'
-import { paste, refused } from '../../../../../lib/errors/problem.ts'
+import { Problem, paste, refused, stopIf } from '../../../../../lib/errors/problem.ts'
 import { isPath, parseJson } from '../../../../../lib/steps/answers.ts'
 import type { Host } from '../../../../../lib/steps/host.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
-import { linesOf } from '../../../../../lib/util/text.ts'
+import { linesOf, listedFew } from '../../../../../lib/util/text.ts'
 import { UNIT_NAME } from '../../../cluster/dependent-units.ts'
 import { parseYaml } from '../../../config/formats.ts'
+import { patroniPrefix } from '../../../inventory/cluster.ts'
 import { LOGIN } from '../../../inventory/formats.ts'
 import { stateDirectory } from '../../../inventory/paths.ts'
 import type { ClientFolder } from '../../access.ts'
@@ -14,11 +15,12 @@ import { readSmallFile } from '../../nodes/files.ts'
 import { findPrograms, type RunningProgram, unknownLayout } from '../../nodes/processes.ts'
 import { asValues, readSettings, type Values } from '../../nodes/settings.ts'
 import { isPlainPrefix } from '../../search.ts'
-import { accessLine } from '../namespace.ts'
+import { accessLine, clientAt } from '../namespace.ts'
+import { idleUnits, ifUnknownLayout } from './idle-units.ts'
 import { isClientOf, NAMESPACE } from './search.ts'
-import { type VipManager, vipManagerOf } from './vip-manager.ts'
+import { findVipManagers, type VipManager } from './vip-manager.ts'
 
-// Finds the unit and the settings of a client's Patroni from its process. A record on the node keeps them while it is stopped.
+// Finds the unit and the settings of a client's Patroni from its process. While it is stopped, systemd or a record on the node has them.
 
 /** `config` is Patroni's argument: a file, or a directory of files. */
 type Patroni = { unit: string; user: string; group: string; script: string; config: string }
@@ -93,32 +95,79 @@ const patroniOf = (program: RunningProgram): Patroni => {
   return { unit, user, group, script: isPath(script) ? script : '/usr/bin/patroni', config }
 }
 
+/** One unit of Patroni, with its settings. */
+type Instance = { patroni: Patroni; isRunning: boolean } & Awaited<ReturnType<typeof readConfig>>
+
+/**
+ * The units of Patroni on a node. Of the client's own units, a process outranks an enabled unit, and both outrank the record.
+ * `neighbours` belong to other clients, or to none. @throws Problem for unknown settings that may be the client's
+ */
+export const instancesOn = async (node: Host, folder: ClientFolder) => {
+  const [programs, record] = await Promise.all([findPrograms(node, 'patroni'), readRecord(node, folder)])
+  const read = async (patroni: Patroni, isRunning = false): Promise<Instance> => ({
+    ...{ patroni, isRunning },
+    ...(await readConfig(node, patroni.config)),
+  })
+  const readAll = (all: RunningProgram[]) =>
+    Promise.all(
+      all.map(one => Promise.try(() => read(patroniOf(one), one.pid !== '')).catch(ifUnknownLayout)),
+    )
+  const readRecorded = async ({ patroni } = record) =>
+    patroni && !programs.some(({ unit }) => unit === patroni.unit) && (await node.file(patroni.config))
+      ? [await read(patroni).catch(ifUnknownLayout)]
+      : []
+  const [running, enabled, recorded] = await Promise.all([
+    readAll(programs),
+    idleUnits(node, 'patroni', programs).then(readAll),
+    readRecorded(),
+  ])
+
+  const known = (all: (Instance | Problem)[]) => all.filter(one => !(one instanceof Problem)) as Instance[]
+  const isOwn = ({ prefix }: Instance) => isClientOf(node.cluster, folder.access, prefix)
+  const own = [running, enabled, recorded].map(all => known(all).filter(isOwn)).find(all => all.length) ?? []
+  // Only a scope shows that a Patroni with unknown settings is not a second unit of this client.
+  const isCertain = folder.access.scope && own[0]?.isRunning
+  const doubtful = [...(isCertain ? [] : running), ...(own.length ? [] : recorded)]
+  await stopIf(doubtful.filter(one => one instanceof Problem))
+  const [killMode] = programs.find(({ unit }) => unit === own[0]?.patroni.unit)?.property('KillMode') ?? []
+  const neighbours = known([...running, ...enabled, ...recorded]).filter(one => !isOwn(one))
+  return { own, neighbours, record, killMode }
+}
+
+const severalUnits = (node: Host, { user, access }: ClientFolder, units: Instance[]) =>
+  refused(`${user} has several units of Patroni on ${node.name}`, {
+    because: listedFew(units.map(({ patroni, prefix }) => `${patroni.unit} uses ${prefix}`)),
+    next: `stop and disable a unit that is no longer used${access.scope ? '' : ', or give each database its own client with a scope: see “Give each database its own client” in docs/patroni.md'}`,
+  })
+
+const notListed = ({ cluster, name }: Host, { user, access }: ClientFolder, { prefix }: Instance) =>
+  refused(`Patroni on ${name} uses ${prefix}, but ${user} has ${patroniPrefix(access)}`, {
+    next: [
+      `if ${user} is for this Patroni, correct its line in the inventory, and keep its nodes:`,
+      paste(accessLine(cluster, NAMESPACE, prefix, user)),
+      `Otherwise correct the nodes of ${user}, or add a client for this Patroni:`,
+      paste(accessLine(cluster, NAMESPACE, prefix)),
+    ],
+  })
+
 /** The Patroni of this client on a node, running or not. Undefined if there is none. @throws Problem for unknown settings */
 export const findPatroniOn = async (node: Host, folder: ClientFolder) => {
-  const [programs, watchers, record] = await Promise.all([
-    findPrograms(node, 'patroni'),
+  const [{ own: units, neighbours, record, killMode }] = await Promise.all([
+    instancesOn(node, folder),
+    // Shares the round trip.
     findPrograms(node, 'vip-manager'),
-    readRecord(node, folder),
   ])
-  const isStopped = (all: RunningProgram[]) => (one?: { unit: string }) =>
-    one && !all.some(({ unit }) => unit === one.unit)
-  const candidates = [...programs.map(patroniOf), ...[record.patroni!].filter(isStopped(programs))]
-  const all = await Promise.all(
-    candidates.map(async patroni => ({ patroni, ...(await readConfig(node, patroni.config)) })),
+  const [own, second] = units
+  if (second) throw severalUnits(node, folder, units)
+  const hasOwnCertificate = ({ values }: Instance) =>
+    posix.basename(String(asValues(values.etcd3)?.cert)) === `${folder.user}.crt`
+  const unlisted = neighbours.find(
+    one =>
+      !clientAt(node.cluster, NAMESPACE, one.prefix).folders.length &&
+      (!own || (!own.isRunning && one.isRunning && hasOwnCertificate(one))),
   )
-  const [own, second] = all.filter(({ prefix }) => isClientOf(folder.access, prefix))
-  if (second) throw unknownLayout(`several units of Patroni use the namespace ${folder.access.patroni}`)
-  if (!own && !all[0]) return
-  if (!own)
-    throw refused(
-      `Patroni on ${node.name} uses ${all[0]!.prefix}, but ${folder.user} has ${folder.access.patroni}`,
-      {
-        next: [
-          'correct the nodes in the inventory, or the namespace:',
-          paste(accessLine(NAMESPACE, all[0]!.prefix, folder.user)),
-        ],
-      },
-    )
+  if (unlisted) throw notListed(node, folder, unlisted)
+  if (!own) return
 
   const { patroni, files, values, prefix } = own
   const [settings, another] = files.filter(file => 'etcd3' in file.values)
@@ -127,20 +176,18 @@ export const findPatroniOn = async (node: Host, folder: ClientFolder) => {
   if (!settings || another) throw unknownLayout(`${patroni.config} does not have one section etcd3`)
   if (!['string', 'number'].includes(typeof values.name))
     throw unknownLayout(`${patroni.config} has no name for the node`)
-  const [killMode] = programs.find(({ unit }) => unit === patroni.unit)?.property('KillMode') ?? []
-  const running = await Promise.all(watchers.map(program => vipManagerOf(node, program, folder, prefix)))
-  const vipManagers = [
-    ...running.flatMap(one => one ?? []),
-    ...record.vipManagers.filter(isStopped(watchers)),
-  ]
-  vipManagers.sort((a, b) => a.unit.localeCompare(b.unit))
+  const { vipManagers, watches } = await findVipManagers(node, folder, record.vipManagers, [
+    { unit: patroni.unit, prefix },
+    ...neighbours.map(one => ({ unit: one.patroni.unit, prefix: one.prefix })),
+  ])
   const { hosts, host, url, proxy } = asValues(values.etcd3) ?? {}
   return {
-    ...{ patroni, vipManagers, settings, values, prefix, name: String(values.name) },
+    ...{ patroni, vipManagers, watches, settings, values, prefix, name: String(values.name) },
     endpoints: [hosts, host, url, proxy].flatMap(entriesIn),
     record: {
       path: nodeStateFile(node, folder, RECORD),
       content: `${JSON.stringify({ patroni, vipManagers })}\n`,
+      isRecord: true,
     },
     stopsPostgres: killMode !== undefined && killMode !== 'process',
   }
@@ -155,8 +202,9 @@ export const readPostgres = async (node: Host, values: Values) => {
   const [data, config] = [data_dir, config_dir || data_dir].map(path => String(path).replace(/\/$/, ''))
   if (!isPath(data) || !isPath(config))
     throw unknownLayout('Patroni has no absolute path in postgresql.data_dir or config_dir')
-  const [pidFile, hasDatabase, upstream, remembersPause] = await Promise.all([
+  const [pidFile, versionFile, hasDatabase, upstream, remembersPause] = await Promise.all([
     node.file(`${data}/postmaster.pid`),
+    node.file(`${data}/PG_VERSION`),
     node.test(sh`has_database ${data} ${config}`),
     node.output(sh`upstream_of ${data} ${config}`),
     node.test(
@@ -165,6 +213,7 @@ export const readPostgres = async (node: Host, values: Values) => {
   ])
   return {
     runsPostgres: pidFile !== undefined,
+    isEmpty: !pidFile && !versionFile && !hasDatabase,
     // A node without a database becomes a replica.
     hasUpstream: !hasDatabase || upstream !== '',
     remembersPause,

@@ -16,9 +16,10 @@ import type { NodeState } from '../../nodes/layout.ts'
 import { memberToSearch, readKeys } from '../../search.ts'
 import { endPause, RESTART_VIP_MANAGER } from './commands.ts'
 import { readPatroniKeys } from './keys.ts'
-import { ownPauses } from './pause.ts'
-import { findPatroni, isClientOf, searchCluster } from './search.ts'
+import { mayPause, ownPauses } from './pause.ts'
+import { belongsTo, findPatroni, searchCluster } from './search.ts'
 import { describeOutdated, describePause, outdatedNodes, UPGRADE_OR_PAUSE } from './stop.ts'
+import { virtualIpFindings } from './virtual-ip.ts'
 
 const ofKind = (kind: string, { message, details }: Problem) => refused(message, { ...details, kind })
 
@@ -36,21 +37,28 @@ export async function findings(state: ClusterState, readNodes: () => Promise<Nod
       ),
     error => ofKind('unreadable', toProblem(error)),
   )
-  const unlisted = async (folder: ClientFolder) => {
-    const nodes = (await readNodes()).filter(one => one.folder.user === folder.user)
+  const unlisted = async (folder: ClientFolder, nodes: NodeState[]) => {
     // A node that cannot be read has its own finding, and may be the missing one.
     if (!nodes.length || nodes.some(({ problem }) => problem)) return
     const problem = await missedNodes(folder, nodes, state).catch(toProblem)
     return problem && ofKind('node-undeliverable', problem)
   }
   const folders = clientFolders(state).filter(folder => folder.program === 'patroni' && hasNodes(folder))
-  return Promise.all([lockedOutWatcher(state), pauses, folders.map(unlisted), patroniWarnings(state)])
+  const ofClients = async () => {
+    const nodesOf = Map.groupBy(folders.length ? await readNodes() : [], ({ folder }) => folder.user)
+    return folders.map(folder => {
+      const nodes = nodesOf.get(folder.user) ?? []
+      const virtualIp = virtualIpFindings(nodes).catch(error => ofKind('unreadable', toProblem(error)))
+      return [unlisted(folder, nodes), virtualIp]
+    })
+  }
+  return Promise.all([lockedOutWatcher(state), pauses, ofClients(), patroniWarnings(state)])
 }
 
 /** Patroni has a running node that no delivery reaches. */
 export async function missedNodes({ access }: ClientFolder, nodes: NodeState[], cluster: Cluster) {
   const found = nodes.flatMap(({ delivery }) => delivery?.identity ?? [])
-  const searched = (await searchCluster(cluster)).clusters.filter(({ prefix }) => isClientOf(access, prefix))
+  const searched = (await searchCluster(cluster)).clusters.filter(one => belongsTo(cluster, access, one))
   for (const prefix of new Set([...found, ...searched].map(({ prefix }) => prefix))) {
     const running = [...(await readPatroniKeys(cluster, prefix)).nodes.keys()]
     const missing = running.filter(name => !found.some(one => one.prefix === prefix && one.name === name))
@@ -61,19 +69,31 @@ export async function missedNodes({ access }: ClientFolder, nodes: NodeState[], 
           `Patroni (${prefix}) also runs as ${listedFew(missing.map(asName))}, which no run can give its files`,
           {
             host: listedFew(missing.map(asName), 200),
-            next: 'add each machine of this Patroni cluster to its nodes in the inventory. Then run the same command again',
+            next:
+              access.scope || found.some(one => one.prefix === prefix)
+                ? 'add each machine of this Patroni cluster to its nodes in the inventory. Then run the same command again'
+                : [
+                    'add the machines of this Patroni cluster to the nodes in the inventory. Then run the same command again.',
+                    'Or see “Give each database its own client” in docs/patroni.md.',
+                  ],
           },
         )
       )
   }
 }
 
-/** A paused Patroni has no failover, and an outdated Patroni can demote PostgreSQL. */
+/** A paused Patroni has no failover, and an outdated Patroni can demote PostgreSQL unless the runs pause it. */
 const patroniWarnings = async (state: ClusterState): Promise<Problems[]> => {
   const member = await memberToSearch(state)
   // status reports a failed read.
   if (!member || !(await readKeys(member).catch(() => [])).length) return []
   const found = await findPatroni(member).catch(() => undefined)
+  const outdated = found?.clusters.filter(one => outdatedNodes(one).length && mayPause(state, one.prefix))
+  if (outdated?.length)
+    state.reminders.set(
+      'patroni-outdated',
+      `Before you restart or reboot a member by hand, pause ${listedFew(outdated.map(describeOutdated))}. The runs do that automatically.`,
+    )
   // The pauses of a run have their own finding.
   const own = await ownPauses(state).catch((): string[] => [])
   const warnings = (found?.clusters ?? []).flatMap(patroni => [
@@ -81,6 +101,7 @@ const patroniWarnings = async (state: ClusterState): Promise<Problems[]> => {
       !own.includes(patroni.prefix) &&
       warning(describePause(patroni), { kind: 'patroni-paused', next: endPause([patroni.prefix]) }),
     outdatedNodes(patroni).length > 0 &&
+      !mayPause(state, patroni.prefix) &&
       warning(`${describeOutdated(patroni)} can demote PostgreSQL when a member stops`, {
         kind: 'patroni-outdated',
         next: UPGRADE_OR_PAUSE,

@@ -10,7 +10,10 @@ import { endPauses, pauseBeforeEnd } from './pause.ts'
 import { cutOffRisk, rebootEffects, rebootRisk } from './reboot.ts'
 import { restore } from './restore.ts'
 import { NAMESPACE } from './search.ts'
+import { stillNeeded } from './split.ts'
 import { demotionRisk, pauseBeforeStop } from './stop.ts'
+import { unusableVipManager } from './virtual-ip.ts'
+import { restartAfterOutage } from './watchers.ts'
 
 const SEE_RESTART = 'follow “Restart Patroni” in docs/patroni.md'
 
@@ -38,7 +41,9 @@ export const patroni: Program = {
     RESTART_VIP_MANAGER,
   ],
   wrongFolder: (run, folder) => wrongNamespace(run, folder, NAMESPACE),
+  stillNeeded,
   layout,
+  afterDelivery: (_, nodes) => unusableVipManager(nodes),
   hasOneConnection: true,
   missedNodes,
   stopRisk: (state, { allowDowntime, ...stop }) => demotionRisk(state, allowDowntime, stop),
@@ -50,7 +55,13 @@ export const patroni: Program = {
   afterReboot: awaitDatabases,
   beforeEnd: pauseBeforeEnd,
   find: findForAuth,
-  finish: endPauses,
+  finish: async run => {
+    try {
+      await endPauses(run)
+    } finally {
+      await restartAfterOutage(run)
+    }
+  },
   restore,
   findings: (state, nodes) => [findings(state, nodes), brokenDatabases(state)],
   remarks: inOtherNamespace,

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { failed } from '../../../../../lib/errors/problem.ts'
+import { failed, warning } from '../../../../../lib/errors/problem.ts'
 import { sha256 } from '../../../../../lib/resources/files.ts'
 import type { Cluster, Host } from '../../../../../lib/steps/host.ts'
 import type { Service } from '../../../../../lib/steps/rolling-restart.ts'
@@ -7,7 +7,7 @@ import type { Run } from '../../../../../lib/steps/run.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { waitFor } from '../../../../../lib/steps/wait.ts'
 import { parseYaml } from '../../../config/formats.ts'
-import { type ClientFolder, folderPaths } from '../../access.ts'
+import { type ClientFolder, describeFolders, folderPaths } from '../../access.ts'
 import { inDirectory, tlsFiles } from '../../installed-files.ts'
 import { areCurrent, entriesIn } from '../../nodes/endpoints.ts'
 import { folderFiles, folderText, requireNoOtherUse } from '../../nodes/files.ts'
@@ -16,10 +16,13 @@ import { passwordNotSet, readAuth, usableLogin } from '../../nodes/login.ts'
 import { conditionIfAbsent, notRunning, ownerOfKey } from '../../nodes/not-started.ts'
 import { findPrograms, unitProcess, unknownLayout } from '../../nodes/processes.ts'
 import { asValues, type Edits, editYaml, settingsFile } from '../../nodes/settings.ts'
-import { findPatroniOn, nodeStateFile, readPostgres } from './find.ts'
+import { clientAt } from '../namespace.ts'
+import { findPatroniOn, instancesOn, nodeStateFile, readPostgres } from './find.ts'
 import { type PatroniKeys, readPatroniKeys } from './keys.ts'
 import { cannotPause, notPaused, pausePatroni } from './pause.ts'
+import { NAMESPACE } from './search.ts'
 import { vipManagerFile } from './vip-manager.ts'
+import { confdUnits, startingIfFailed } from './watchers.ts'
 
 // Patroni reads its certificates for each connection. It needs a restart only for new settings under `etcd3`.
 // vip-manager and confd read everything only at startup.
@@ -30,13 +33,29 @@ const NO_LOGIN = { username: undefined, password: undefined }
 
 export const places = (folder: ClientFolder) => inDirectory(folder, '/etc/patroni/etcd', 'postgres')
 
+/** Why the client has no Patroni on a node where another client has one. */
+const onlyNeighbours = async (node: Host, folder: ClientFolder, how: string) => {
+  const { user, access } = folder
+  const [neighbour] = (await instancesOn(node, folder)).neighbours
+  if (!neighbour) return
+  const { prefix } = neighbour
+  const owner = describeFolders(clientAt(node.cluster, NAMESPACE, prefix).folders)
+  if (!access.scope && prefix.startsWith(access.patroni!))
+    return warning(`Patroni (${prefix}) on ${node.name} has its own client ${owner}`, {
+      next: `when ${owner} works, remove ${node.name} from the nodes of ${user}. If no node is left, remove ${user}`,
+    })
+  const message = `The Patroni of ${user} does not run on ${node.name}. The one there belongs to ${owner}`
+  return notRunning(node, folder, message, `correct the nodes of ${user}, or ${how}`)
+}
+
 const withoutPatroni = async (node: Host, folder: ClientFolder): Promise<Layout> => {
   const files = tlsFiles(folder, places(folder))
   const { missing, ...owner } = await ownerOfKey(node, folder, places(folder).owner, files[2].path)
   const message = `Patroni does not run on ${node.name}, as the main process of a unit`
   const [path] = folderPaths(node.cluster, [folder])
   const how = `add ${path}/patroni.yml to Patroni's settings, and start it. Its certificates are installed`
-  const leftToDo = missing ?? (await notRunning(node, folder, message, how))
+  const leftToDo =
+    missing ?? (await onlyNeighbours(node, folder, how)) ?? (await notRunning(node, folder, message, how))
   return {
     user: owner.user,
     files: await folderFiles(node, folder, files, owner),
@@ -95,9 +114,10 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     node.file(stamp),
   ])
   const watchers = await Promise.all([
-    ...vipManagers.map((one, at) => watcher(one.unit, ofVipManagers[at]!.path)),
-    // A confd that does not run has no record. Autobase gives its unit this name.
-    ...(confd.length ? confd.map(one => one.unit!) : ['confd.service']).map(unit => watcher(unit)),
+    ...vipManagers.map(async (one, at) =>
+      startingIfFailed(node, await watcher(one.unit, ofVipManagers[at]!.path)),
+    ),
+    ...confdUnits(confd).map(unit => watcher(unit)),
   ])
   const isLoaded =
     !hasStamp &&
@@ -137,7 +157,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
       can_read ${user} ${[...paths, settings.path]}
       ${hasEarlyPassword ? [] : sh`list_patroni ${user} ${(await node.file(patronictl)) ? patronictl : 'patronictl'} ${config}`}`,
     endpoints: found.endpoints,
-    isDown: !process?.pid,
+    isDown: !process?.pid || postgres.isEmpty,
     leftToDo: isOn && !login ? passwordNotSet(folder) : undefined,
     identity: { prefix, name },
     isLast: async () => {
@@ -146,7 +166,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
       return leader ? String(leader.value) === name : postgres.hasUpstream
     },
     restartObstacle: async () =>
-      !reloads && (process?.pid || isResumed) && (await needsPauseAt(cluster, prefix, postgres.runsPostgres))
+      !reloads && (process?.pid || isResumed) && (await needsPauseAt(cluster, prefix, postgres))
         ? cannotPause(cluster, prefix)
         : undefined,
     beforeRestarts: async (run, restarts, _others, isUrgent) =>
@@ -156,20 +176,23 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   }
 }
 
-/** A new cluster waits for etcd, and has nothing to protect. */
-const needsPauseAt = async (cluster: Cluster, prefix: string, runsPostgres: boolean) =>
-  runsPostgres || (await readPatroniKeys(cluster, prefix)).isInitialized
+type Postgres = Awaited<ReturnType<typeof readPostgres>>
+
+/** A new cluster waits for etcd, and has nothing to protect. A node without data can neither stop PostgreSQL nor lead. */
+const needsPauseAt = async (cluster: Cluster, prefix: string, { runsPostgres, isEmpty }: Postgres) =>
+  runsPostgres || (!isEmpty && (await readPatroniKeys(cluster, prefix)).isInitialized)
 
 /** Returns the checks before and after the restart of this node's Patroni. */
 async function pauseForRestart(
   run: Run,
   prefix: string,
   name: string,
-  { runsPostgres, remembersPause, upstream }: Awaited<ReturnType<typeof readPostgres>>,
+  postgres: Postgres,
   isUrgent: boolean,
 ): Promise<Partial<Service>> {
   const { cluster, options } = run
-  const needsPause = await needsPauseAt(cluster, prefix, runsPostgres)
+  const { runsPostgres, remembersPause, upstream } = postgres
+  const needsPause = await needsPauseAt(cluster, prefix, postgres)
   const only = isUrgent ? name : undefined
   if (needsPause) await pausePatroni(run, prefix, { only })
   const before = await readPatroniKeys(cluster, prefix)

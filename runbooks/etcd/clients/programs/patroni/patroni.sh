@@ -36,6 +36,11 @@ upstream_of() { # DATA_DIRECTORY CONFIG_DIRECTORY: prints the host that a replic
   done
 }
 
+# Shown as: wait until $1 has stayed up for 3 s, or has failed again
+wait_settled() { # UNIT
+  (wait_stable "$1") >/dev/null 2>&1 || :
+}
+
 # patronictl repeats a refused login forever, if etcd's answer lacks the field `error`, as in Debian's 3.5.16. Only its log shows that.
 # Shown as: check that $2 reaches etcd with $3, as the user $1
 list_patroni() { # USER PATRONICTL CONFIG

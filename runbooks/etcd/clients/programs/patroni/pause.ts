@@ -18,12 +18,12 @@ import { Secret } from '../../../../../lib/util/secret.ts'
 import { linesOf, listedFew } from '../../../../../lib/util/text.ts'
 import { inspect } from '../../../cluster/state.ts'
 import { refusesWrites } from '../../../cluster/writes.ts'
-import type { ClusterSpec } from '../../../inventory/cluster.ts'
+import { type ClusterSpec, patroniPrefix } from '../../../inventory/cluster.ts'
 import type { ClientFolder } from '../../access.ts'
 import { isPlainPrefix, memberToSearch } from '../../search.ts'
 import { endPause, MAX_COMMANDS } from './commands.ts'
 import { objectIn, PAUSE_MARKER, type PatroniKeys, readPatroniKeys, showsPause } from './keys.ts'
-import { canDemote, isClientOf, searchCluster } from './search.ts'
+import { belongsTo, canDemote, isClientOf, searchCluster } from './search.ts'
 
 // Pauses Patroni as `patronictl pause` does: with `pause` in its key `config`. So a node that is down delays nothing.
 // One transaction also writes a marker. The pause belongs to the runbooks while both keys have the same revision.
@@ -38,7 +38,7 @@ export const hasPatroniNodes = (cluster: ClusterSpec): boolean => patroniWithNod
 
 /** Whether the inventory has the nodes of the Patroni cluster with this prefix. */
 export const mayPause = (cluster: ClusterSpec, prefix: string): boolean =>
-  patroniWithNodes(cluster).some(access => isClientOf(access, prefix))
+  patroniWithNodes(cluster).some(access => isClientOf(cluster, access, prefix))
 
 /** A Go string literal, as `etcdctl txn` reads it. */
 const literal = (text: string | Buffer) => `"${Buffer.from(text).toString('hex').replace(/../g, '\\x$&')}"`
@@ -150,7 +150,7 @@ async function pauseAll(run: Run, prefixes: string[]): Promise<Problem[]> {
 export async function pauseBeforeEnd(run: Run, folders: ClientFolder[], isUrgent: boolean): Promise<void> {
   const prefixes = searchCluster(run.cluster).then(({ clusters }) =>
     clusters
-      .filter(one => canDemote(one) && folders.some(({ access }) => isClientOf(access, one.prefix)))
+      .filter(one => canDemote(one) && folders.some(({ access }) => belongsTo(run.cluster, access, one)))
       .map(({ prefix }) => prefix),
   )
   if (!isUrgent) {
@@ -163,14 +163,15 @@ export async function pauseBeforeEnd(run: Run, folders: ClientFolder[], isUrgent
 
 /** The prefixes that have a marker. @throws Problem exit 1 if the search fails */
 const markedPrefixes = async (cluster: Cluster): Promise<string[]> => {
-  const namespaces = [...new Set(patroniWithNodes(cluster).map(({ patroni }) => patroni!))]
-  const member = namespaces.length > 0 && (await memberToSearch(await inspect(cluster)))
+  // Each client has its own limit, so its keys hide no marker of another client.
+  const ofClients = [...new Set(patroniWithNodes(cluster).map(patroniPrefix))]
+  const member = ofClients.length > 0 && (await memberToSearch(await inspect(cluster)))
   if (!member) return []
-  const read = (namespace: string) =>
+  const read = (prefix: string) =>
     member.output(sh`
-      keys=$(${member.etcdctl} get --prefix --keys-only ${namespace}) || exit
+      keys=$(${member.etcdctl} get --prefix --keys-only ${prefix}) || exit
       printf '%s\\n' "$keys" | grep -ax ${`.\\{1,200\\}/${PAUSE_MARKER}`} | head -n ${MAX_COMMANDS}`)
-  const keys = (await Promise.all(namespaces.map(read))).flatMap(output => linesOf(output))
+  const keys = (await Promise.all(ofClients.map(read))).flatMap(output => linesOf(output))
   const prefixes = keys.map(key => key.slice(0, -PAUSE_MARKER.length))
   return [...new Set(prefixes)].filter(prefix => isPlainPrefix(prefix) && mayPause(cluster, prefix))
 }

@@ -9,8 +9,8 @@ import { changeOf } from '../../nodes/write.ts'
 import { deleteElectionKeys } from './election-keys.ts'
 import { readPatroniKeys, showsPause } from './keys.ts'
 import { type KnownCluster, knownClusters, type RestoredNode } from './last-primary.ts'
-import { layout } from './layout.ts'
 import { removeOwnPause } from './pause.ts'
+import { restartWatchers } from './watchers.ts'
 
 // Follows “Restore under Patroni” in docs/patroni.md. Only the last primary runs until it leads again.
 // A run that resumes starts again with the stop of the replicas.
@@ -107,26 +107,15 @@ async function stopCluster(run: Run, known: KnownCluster) {
 }
 
 async function startCluster(run: Run, known: KnownCluster) {
-  const { cluster, options, change } = run
+  const { cluster, options } = run
   const { folder, prefix, primary, replicas } = known
   await start(run, `Start the last primary of Patroni (${prefix})`, [primary])
   await run.verify('Wait until it leads', [primary.node], () =>
     stopIf(waitFor(cluster, () => hasNoLeader(cluster, known), ELECTION_TIMEOUT)),
   )
   await start(run, `Start the replicas of Patroni (${prefix})`, replicas)
-
-  // A watch can wait for a revision that the restored cluster does not reach.
-  for (const { node, unit } of options.dryRun ? [] : [...replicas, primary]) {
-    const { processes } = await layout(node, folder, false)
-    const watchers = processes.filter(
-      one => one.name !== unit && (one.pid || one.isCrashing || one.hasFailed),
-    )
-    await change(
-      `Restart the programs that watch Patroni on ${node.name}`,
-      watchers.length ? [node] : [],
-      () => node.change`${watchers.map(({ restart }) => restart)}`,
-    )
-  }
+  for (const { node } of options.dryRun ? [] : [...replicas, primary])
+    await restartWatchers(run, node, folder, true)
 }
 
 /** Call it when the restored cluster serves. Returns what is left to do. */

@@ -6,7 +6,8 @@ import { attempt } from '../../../../../lib/util/functions.ts'
 import { linesOf, listedFew } from '../../../../../lib/util/text.ts'
 import { hostIn } from '../../../cluster/member-list.ts'
 import { inspect, inspectMember } from '../../../cluster/state.ts'
-import type { Access } from '../../../inventory/cluster.ts'
+import { type Access, type ClusterSpec, nodeSpecs } from '../../../inventory/cluster.ts'
+import { namesOf } from '../../nodes/endpoints.ts'
 import { findPrefixes, memberToSearch, notChecked, readKeys } from '../../search.ts'
 import { leadsTo, type Namespace } from '../namespace.ts'
 
@@ -71,7 +72,7 @@ export const NAMESPACE: Namespace = {
   key: 'patroni',
   title: 'Patroni',
   file: 'patroni.yml',
-  harm: 'a node that restarts with another namespace becomes a second primary, and PostgreSQL loses rows',
+  harm: 'a node that restarts with another namespace or scope becomes a second primary, and PostgreSQL loses rows',
   prefixesIn: patroniPrefixes,
   // Citus adds a group to the scope.
   namespacesOf: prefix =>
@@ -79,7 +80,19 @@ export const NAMESPACE: Namespace = {
 }
 
 /** Whether a client with this entry works with the keys below `prefix`. */
-export const isClientOf = (access: Access, prefix: string): boolean => leadsTo(access, NAMESPACE, prefix)
+export const isClientOf = (cluster: ClusterSpec, access: Access, prefix: string): boolean =>
+  leadsTo(cluster, access, NAMESPACE, prefix)
+
+/** Like `isClientOf`. If several clients share a whole namespace, a cluster that runs only on another client's nodes is not counted. */
+export const belongsTo = (cluster: ClusterSpec, access: Access, { prefix, nodes }: Patroni): boolean => {
+  const nodesOn = (client: Access) => {
+    const names = nodeSpecs(cluster, client).flatMap(namesOf)
+    return nodes.filter(({ address }) => names.includes(address)).length
+  }
+  const hasAllNodes = (other: Access) => isClientOf(cluster, other, prefix) && nodesOn(other) === nodes.length
+  if (!isClientOf(cluster, access, prefix)) return false
+  return !nodes.length || nodesOn(access) > 0 || !Object.values(cluster.access ?? {}).some(hasAllNodes)
+}
 
 /** Whether a failed request can demote the primary. A pause counts once every node has confirmed it. */
 export const canDemote = ({ isPaused, hasLeader, nodes }: Patroni): boolean =>

@@ -93,6 +93,7 @@ export async function pauseBeforeStop(
   const state = await inspect(cluster)
   const stopping = membersOf(state, hosts).filter(({ status }) => status)
   if (!stopping.length) return false
+  if (isOutage(state, options.allowDowntime)) cluster.runState.hadOutage = true
   const { affected } = await affectedBy(state, stopping, options.allowDowntime)
   const due = affected.filter(patroni => canDemote(patroni) && getsPause(cluster, patroni))
   // `demotionRisk` decides whether members may stop without a pause.

@@ -1,0 +1,39 @@
+import { dirname, join } from 'node:path'
+import { type Problem, refused } from '../../../../../lib/errors/problem.ts'
+import type { Cluster } from '../../../../../lib/steps/host.ts'
+import { listedFew } from '../../../../../lib/util/text.ts'
+import { clientFolders, describeFolders, removedClients } from '../../access.ts'
+import { changedNodes } from '../../nodes/record.ts'
+import { placeIn } from '../namespace.ts'
+import { canDemote, isClientOf, NAMESPACE, searchCluster } from './search.ts'
+
+/**
+ * A Patroni that gets its own client still has the credentials of the client for the whole namespace.
+ * A run ends access before it sets up a new client, so these two changes need two runs.
+ */
+export async function stillNeeded(cluster: Cluster): Promise<Problem | undefined> {
+  const folders = clientFolders(cluster)
+  const added = folders.filter(({ access, path, store }) => access.scope && !store.exists(path))
+  if (!added[0]) return
+  const directory = dirname(added[0].path)
+  const losingAccess = new Set([
+    ...removedClients(cluster),
+    ...(await changedNodes(cluster)).leaving.map(({ user }) => user),
+    ...folders.flatMap(({ user, access }) => (access.scope ? user : [])),
+  ])
+  for (const user of losingAccess) {
+    const { namespace, scope } = placeIn(cluster.store.textOf(join(directory, user, NAMESPACE.file)))
+    const successors = added.filter(({ access }) => !scope && access.patroni === namespace)
+    if (!successors.length) continue
+    const running = (await searchCluster(cluster)).clusters.filter(canDemote).map(({ prefix }) => prefix)
+    const inUse = running.filter(prefix => successors.some(one => isClientOf(cluster, one.access, prefix)))
+    if (inUse.length)
+      return refused(`Patroni (${listedFew(inUse)}) still needs the access that ${user} would lose`, {
+        because: `it does not have the folder of ${describeFolders(successors)} yet, so PostgreSQL would become read-only`,
+        next: [
+          `list ${user} as it was, keep the new clients, and run this again. Change ${user} after that run.`,
+          'To end its access anyway, add --now to 13-client-access.',
+        ],
+      })
+  }
+}
