@@ -9,6 +9,7 @@ import { inspect, type Member, serving } from '../../etcd/cluster/state.ts'
 import { freeSpace, isFull } from '../../etcd/cluster/writes.ts'
 import { MIN_FREE } from '../../etcd/health/preflight/disks.ts'
 import { harmOfStop } from '../../etcd/service/stop-harm.ts'
+import { checkEndpointLists } from './endpoint-lists.ts'
 import { joiningMembers, joinProgress, replayedBytes } from './joining.ts'
 import { unseenClients } from './leaving.ts'
 
@@ -46,11 +47,12 @@ export async function checkClients(run: Run<'clients-updated'>, leaving: Host[],
   const { cluster, options, check, checkRealRun } = run
   const isUpdated = options.own.has('clients-updated')
   const state = await inspect(cluster)
+  const isEdited = isDelivered && !options.dryRun
+  const lists = isUpdated ? undefined : await checkEndpointLists(cluster, leaving, isEdited)
+  const exempt = async () => [...(lists?.safe ?? []), ...(await followNewEndpoints(cluster, isEdited))]
   await check(
     'Check that every client keeps an endpoint',
-    strandedClients(cluster, leaving, isUpdated, () =>
-      followNewEndpoints(cluster, isDelivered && !options.dryRun),
-    ),
+    lists?.refusal ?? strandedClients(cluster, leaving, isUpdated, exempt, lists?.known),
     !isUpdated && leaving.map(host => unseenClients(state, host)),
   )
   // Also after a move: the old etcd exits at its removal.

@@ -29,7 +29,7 @@ const READERS = [
   /setpriv( --\S+)+ (true|test)|runuser -u \S+ -- test/,
   /dd(?!.* of=)/,
   /openssl dgst -sha256 -r \S+$/,
-  /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url$|-gsk .* -o \/dev\/null .* \$1$)|unshare --\w+ true$/,
+  /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url$|-gsk --noproxy \* -m 5 -w \S+( --cert \$2 --key \$3)? \$1$)|unshare --\w+ true$/,
   // The paths of etcd and of the firewall program.
   /\$VALUE (--version|check)$/,
 ].map(({ source }) => new RegExp(`^(${source})( |$)`, 's'))

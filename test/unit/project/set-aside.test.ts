@@ -20,6 +20,7 @@ test('a script renames data only to a name from setAside', () => {
 test('no other script or advice has an mv of data', () => {
   assert.deepEqual(filesWith(/\bmv\b/), [
     'runbooks/etcd/backup/fetch.ts', // a local backup
+    'runbooks/etcd/clients/programs/kubernetes/pod.ts', // the copy of a manifest
     'runbooks/etcd/cluster/data-without-settings.ts', // a unit
     'runbooks/etcd/cluster/directories.ts', // a planted file
     'runbooks/etcd/cluster/moved-directory.ts', // data that stays in use

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { Machine, ShellFunctions } from './machine.ts'
+import { holds, type Machine, type ShellFunctions } from './machine.ts'
 import { addProgram, type ClientMachine, isActive, UNITS, writeFile } from './nodes.ts'
 
 // kube-apiserver as a static pod. kubeadm 1.34.3 has written the files in the folder kubeadm.
@@ -14,6 +14,8 @@ export type PodMachine = ClientMachine & {
     /** Each node shows the same ConfigMap, so only the first node has one. */
     configuration?: string
     refusal?: string
+    /** The kubelet starts no pod until its restart: it has never reached the API, or is in a back-off. */
+    isStuck?: boolean
   }
 }
 
@@ -28,6 +30,13 @@ export const addPod = (m: ClientMachine, edit = (manifest: string) => manifest) 
   Object.assign(m, { pod: { started: manifest, configuration: ofKubeadm('ClusterConfiguration') } })
 }
 
+const commandIn = (manifest: string) => manifest.match(/(?<=^ {4}- )(kube-apiserver|--.*)$/gm)!
+
+const startPod = (machine: Machine) => {
+  const m = machine as PodMachine
+  m.pod.started = isActive(m, KUBELET) && !m.pod.isStuck ? m.files.get(MANIFEST)!.text : undefined
+}
+
 /** The output of a script that reads a control plane node. */
 export const podOutput = (machine: Machine, script: string): string | undefined => {
   const m = machine as PodMachine
@@ -37,7 +46,7 @@ export const podOutput = (machine: Machine, script: string): string | undefined 
   if (!m.pod) return
   const { started, configuration } = m.pod
   if (script.startsWith('describe_programs kube-apiserver'))
-    return started ? 'process 900 root root\nargument kube-apiserver' : ''
+    return started ? ['process 900 root root', ...commandIn(started)].join('\nargument ') : ''
   if (script.startsWith('newer_than_process 900')) return ''
   if (script.includes('readyz_status') && !started) return '000'
   if (script.startsWith('kubernetes_api') && started && configuration)
@@ -45,9 +54,13 @@ export const podOutput = (machine: Machine, script: string): string | undefined 
 }
 
 export const POD_FUNCTIONS: ShellFunctions = {
-  stop_program: m => {
-    ;(m as PodMachine).pod.started = isActive(m, KUBELET) ? m.files.get(MANIFEST)!.text : undefined
+  stop_program: startPod,
+  starts_within: m => holds((m as PodMachine).pod.started),
+  [`systemctl restart ${KUBELET}`]: m => {
+    ;(m as PodMachine).pod.isStuck = false
+    startPod(m)
   },
+  wait_steady: () => {},
   patch_kubernetes: (m, _, __, patch) => {
     const { pod } = m as PodMachine
     if (!pod.refusal) pod.configuration = JSON.parse(patch).data.ClusterConfiguration

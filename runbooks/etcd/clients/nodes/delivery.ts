@@ -32,8 +32,9 @@ const reasonToRestart = async (node: Host, process: Process, changed: string[], 
   const { pid, isCrashing, hasFailed, startupFiles, alsoRestartsFor } = process
   if (!pid && !isCrashing && !(hasFailed && isResumed)) return
   if (isResumed) return 'its last change is not verified'
-  if (changed.some(path => startupFiles.includes(path) || path === alsoRestartsFor))
+  if (changed.some(path => [startupFiles, alsoRestartsFor].flat().includes(path)))
     return 'it reads these files at startup'
+  if (process.outdated) return process.outdated
   const newer = pid && (await node.output(sh`newer_than_process ${pid} ${startupFiles}`))
   return newer ? 'it has started before its files were written' : undefined
 }
@@ -48,7 +49,7 @@ async function compare(
   const { adoptsClients } = node.cluster.runState
   const { files, processes, leftover } = layout
   const [writers, other] = await Promise.all([
-    Promise.all(files.map(one => writerOf(node, one, layout.user))),
+    Promise.all(files.map(one => writerOf(node, one, layout))),
     usesOtherEtcd(node, folder, layout.endpoints),
   ])
   if (other && !(other.kind === NEEDS_ADOPT && adoptsClients)) throw other

@@ -8,6 +8,7 @@ import { linesOf } from '../../../../lib/util/text.ts'
 import { hostIn } from '../../cluster/member-list.ts'
 import { type ClusterState, inspect } from '../../cluster/state.ts'
 import type { HostSpec } from '../../inventory/cluster.ts'
+import { localRecord } from '../../pki/local-record.ts'
 import type { ClientFolder } from '../access.ts'
 import { frontendsIn, hasServedOtherMembers, readKeptEndpoints } from '../kept-endpoints.ts'
 
@@ -45,8 +46,8 @@ const ownKeys = ({ members, loadBalancers, virtualAddress, etcd, haproxy, runSta
   ],
 })
 
-/** Whether each of these endpoints is a host of this cluster, or its virtual IP. A kept endpoint counts after `areOrWereOwn`. */
-export const areOwn = (node: Host, entries: string[]): boolean => {
+/** Whether each of these endpoints is a host of this cluster, or its virtual IP. A kept endpoint counts after `originsOf`. */
+const areOwn = (node: Host, entries: string[]): boolean => {
   const own = Object.values(ownKeys(node.cluster)).flat(2)
   return entries.every(entry => parseEndpoints(node, [entry]).some(one => own.includes(keyOf(one))))
 }
@@ -69,7 +70,7 @@ export const entriesIn = (value: unknown): string[] =>
   [value].flat().flatMap(one => (typeof one === 'string' ? one.split(',').filter(entry => entry.trim()) : []))
 
 /** The endpoints that answer, with their addresses as the node resolves them. */
-const openEndpoints = async (node: Host, endpoints: Endpoint[]): Promise<Endpoint[]> => {
+export const openEndpoints = async (node: Host, endpoints: Endpoint[]): Promise<Endpoint[]> => {
   const probe = async ({ host, port }: Endpoint) =>
     linesOf(await node.output(sh`addresses_if_open ${host} ${port}`)).map(line => ({
       host: withoutLoopback(node, line),
@@ -97,15 +98,31 @@ const listedEndpoints = (node: Host, { lists }: ClusterState) =>
     lists.flatMap(({ members }) => members.flatMap(one => one.clientUrls)),
   )
 
-/** Whether each of these endpoints is a host of this cluster, or was one. An unknown proxy is not. */
-export const areOrWereOwn = async (node: Host, folder: ClientFolder, entries: string[]): Promise<boolean> => {
-  await readKeptEndpoints(node.cluster)
-  const known = [...listedEndpoints(node, await inspect(node.cluster)), ...formerEndpoints(node, folder)].map(
-    keyOf,
-  )
-  return entries.every(
-    entry => areOwn(node, [entry]) || parseEndpoints(node, [entry]).some(one => known.includes(keyOf(one))),
-  )
+/**
+ * `member`: the address or the name of a member. `listed`: a load balancer, the virtual IP, or one of a member's `addresses`.
+ * `former`: a host that has left the inventory. `foreign`: this cluster has never had it, such as a team's own name or proxy.
+ */
+export type Origin = 'member' | 'listed' | 'former' | 'foreign'
+
+export async function originsOf(node: Host, folder: ClientFolder, entries: string[]): Promise<Origin[]> {
+  if (!entries.length) return []
+  const { cluster } = node
+  await readKeptEndpoints(cluster)
+  const keysOf = (hosts: { address?: string; name: string; hostname?: string }[]) =>
+    hosts.flatMap(one =>
+      [one.address, one.name, one.hostname].map(host => `${host} ${cluster.etcd.clientPort}`),
+    )
+  const members = keysOf(cluster.members)
+  const former = [
+    ...[...listedEndpoints(node, await inspect(cluster)), ...formerEndpoints(node, folder)].map(keyOf),
+    ...keysOf(localRecord(cluster).filter(({ kind }) => kind === 'member')),
+  ]
+  return entries.map(entry => {
+    const [key = ''] = parseEndpoints(node, [entry]).map(keyOf)
+    if (members.includes(key)) return 'member'
+    if (areOwn(node, [entry])) return 'listed'
+    return former.includes(key) ? 'former' : 'foreign'
+  })
 }
 
 /**

@@ -37,8 +37,10 @@ export type Process = {
   /** A stop can also leave a unit as failed. So it starts only if a delivery has caused that state. */
   hasFailed?: boolean
   startupFiles: string[]
-  /** A file that others edit too. Only a change by the delivery causes a restart. */
-  alsoRestartsFor?: string
+  /** Files for which only a change by the delivery causes a restart, such as a file that others edit too. */
+  alsoRestartsFor?: string | string[]
+  /** Why it must restart, even if no file changes. */
+  outdated?: string
   /** Restarts it, and waits until it runs. */
   restart: Script
 }
@@ -49,6 +51,8 @@ export type Layout = {
   user: string
   /** The second file is the certificate. */
   files: NodeFile[]
+  /** Accounts that can become root on this node anyway. So root may write below their directories. */
+  rootAccounts?: string[]
   /** A temporary file of an earlier delivery, next to the certificate. It is removed with its copies. */
   leftover?: string
   /** In the order of their restarts. */
@@ -77,8 +81,8 @@ export type Layout = {
   identity?: { prefix: string; name: string }
   /** Whether it must get its files after all other nodes, as a primary must. */
   isLast?: () => Promise<boolean>
-  /** Why its processes cannot restart now, even for a revocation. */
-  restartObstacle?: () => Promise<Problem | undefined>
+  /** Why its processes cannot restart now, even for a revocation. `others` are the other nodes of the client. */
+  restartObstacle?: (others: NodeState[]) => Promise<Problem | undefined>
   /** Prepares these restarts, and returns their checks. `others` reads the other nodes of the client. `isUrgent`: they must not stop it. */
   beforeRestarts?: (
     run: Run,

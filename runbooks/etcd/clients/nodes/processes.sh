@@ -4,8 +4,9 @@
 
 supervisor_of() { # PID NAME: prints the unit and its properties, or nothing for a pod. Fails for any other process
   cgroup=$(sed -nE 's,^(0:|[0-9]+:name=systemd):(/.),\2,p' "/proc/$1/cgroup" | head -n 1)
+  # With SystemdCgroup = false, containerd keeps the pods in system.slice.
   case $cgroup in
-    /kubepods* | /system.slice/k0s*.service*)
+    /kubepods* | /system.slice/kubepods-*:* | /system.slice/containerd.service/kubepods* | /system.slice/k0s*.service*)
       [ "$(readlink "/proc/$1/ns/net")" = "$(readlink /proc/1/ns/net)" ] &&
         tr '\0' '\n' <"/proc/$1/cmdline" | head -n 1 | grep -qxE "(.*/)?$2"
       ;;

@@ -1,27 +1,45 @@
 import { basename, dirname } from 'node:path'
 import { failed, type Problem, refused } from '../../../../lib/errors/problem.ts'
 import { attributes, file, sha256, unmanagedFile } from '../../../../lib/resources/files.ts'
+import type { File } from '../../../../lib/ssh/batch.ts'
 import { INTEGER } from '../../../../lib/steps/answers.ts'
 import type { Change } from '../../../../lib/steps/ensure.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh, upload } from '../../../../lib/steps/script.ts'
 import { bytesOf } from '../../../../lib/util/secret.ts'
-import { unsafeParts } from '../../cluster/directories.ts'
+import { isWritableByOthers, unsafeParts } from '../../cluster/directories.ts'
 import { LOGIN } from '../../inventory/formats.ts'
-import { readSmallFile } from './files.ts'
-import type { NodeFile } from './layout.ts'
+import { readSmallFile, realPath } from './files.ts'
+import type { Layout, NodeFile } from './layout.ts'
 import { unknownLayout } from './processes.ts'
 
 // A user who controls a directory could redirect root's writes with a link. So that user writes there, and gains nothing.
 
 const isPrivate = ({ mode }: { mode: string }) => mode.endsWith('0')
 
-/** The account that writes this file. `client` is the account of the client. @throws Problem if no account may write it */
-export async function writerOf(node: Host, wanted: NodeFile, client: string): Promise<string> {
-  const { path, link = path } = wanted
-  const parts = (await Promise.all([link, dirname(path)].map(one => unsafeParts(node, one, [])))).flat()
+/** The last directory or link above this file that another account than root and `rootAccounts` can change. */
+async function unsafePart(node: Host, { path, link = path }: NodeFile, rootAccounts: string[]) {
+  // `unsafeParts` follows no link below an unsafe directory.
+  const target = rootAccounts.length ? await realPath(node, dirname(path)) : undefined
+  const paths = [link, dirname(path), target ?? []].flat()
+  const parts = (await Promise.all(paths.map(one => unsafeParts(node, one, [])))).flat()
+  const found = await Promise.all(parts.map(part => node.file(part)))
+  const isOfRoot = (one?: File) => one && rootAccounts.includes(one.owner) && !isWritableByOthers(one)
   // The owner of the file itself cannot redirect a rename.
-  const part = parts.findLast(one => one !== path)
+  return parts.findLast((part, at) => part !== path && !isOfRoot(found[at]))
+}
+
+/** The account that writes this file. @throws Problem if no account may write it */
+export async function writerOf(node: Host, wanted: NodeFile, layout: Layout): Promise<string> {
+  const { user: client, rootAccounts = [] } = layout
+  const { path } = wanted
+  // A file that a playbook has given to such an account keeps that owner.
+  const keeper = rootAccounts.length ? (await node.file(path))?.owner : undefined
+  const part = await unsafePart(
+    node,
+    wanted,
+    rootAccounts.filter(one => one !== keeper),
+  )
   if (!part) return 'root'
   const [{ owner = '' } = {}, found] = await Promise.all([node.file(part), node.file(path)])
   // A directory of root is unsafe because of its group.

@@ -94,7 +94,9 @@ const lockoutsOf = (client: Client, needsLogin: boolean, staying: Client['leavin
   const ofNodes = client.nodes.filter(mayWork).flatMap(state => {
     const own = state.condition === 'unknown' ? obstacleOf(state) : state.problem
     // The run creates a missing user before its delivery.
-    const cause = (own?.kind !== 'no-user' && own) || (needsLogin && (client.unread ?? state.restartObstacle))
+    const restarts = needsLogin || Boolean(state.delivery?.restarts.length)
+    const cause =
+      (own?.kind !== 'no-user' && own) || (needsLogin && client.unread) || (restarts && state.restartObstacle)
     return cause ? { name: state.node.name, cause } : []
   })
   const { unlisted } = client.obstacles

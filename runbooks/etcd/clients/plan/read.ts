@@ -122,10 +122,13 @@ const readUser = async (folder: ClientFolder, found?: Users): Promise<Pick<Clien
 const nodesBeforeChange = async (cluster: Cluster, { folder, hasPassword }: Client) => {
   const isWritten = hasPassword && foldersWithNodes(cluster, [folder]).length
   const [current = folder] = isWritten ? [] : await draftFolders(cluster, [folder]).catch(() => [])
+  const nodes = await readNodes(cluster, [current])
   return Promise.all(
-    (await readNodes(cluster, [current])).map(async node => ({
+    nodes.map(async (node, at) => ({
       ...node,
-      restartObstacle: await node.delivery?.restartObstacle?.().catch(unlessInterrupted),
+      restartObstacle: await node.delivery
+        ?.restartObstacle?.(nodes.toSpliced(at, 1))
+        .catch(unlessInterrupted),
     })),
   )
 }

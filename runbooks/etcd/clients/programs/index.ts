@@ -36,6 +36,10 @@ export async function endProtections(run: Run): Promise<void> {
   for (const { finish } of PROGRAMS) await finish?.(run)
 }
 
+/** The sentences for the clients that a restart on their nodes stops. */
+export const restartOutages = (folders: ClientFolder[]): string[] =>
+  folders.flatMap(folder => programOf(folder).restartOutage?.(folder) ?? [])
+
 /** The sentences for the programs of these folders that a plain restart would harm. */
 export const howToRestart = (folders: ClientFolder[]): string[] => [
   ...new Set(folders.flatMap(folder => programOf(folder).howToRestart ?? [])),

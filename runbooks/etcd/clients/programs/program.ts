@@ -29,6 +29,10 @@ export type Program = {
   layout?: LayoutOf
   /** It connects to one member at a time. So its connections do not show its endpoints. */
   hasOneConnection?: true
+  /** All lists of endpoints that it needs on this node. Empty if it is not found there. */
+  endpointLists?: (node: Host) => Promise<EndpointList[]>
+  /** A sentence for a question, if a restart on its nodes stops this client. */
+  restartOutage?: (folder: ClientFolder) => string | undefined
   /** Asks about the files with `changesEndpoints`. Returns whether there are any, and the operator has agreed. */
   askToEdit?: (run: Run, nodes: NodeState[]) => Promise<boolean>
   /** Its work outside of the nodes' files. Returns what is left to do. */
@@ -71,6 +75,9 @@ export type Program = {
   /** For the end of 13-client-access. */
   remarks?: (member: Host) => Problems
 }
+
+/** The program needs one working endpoint among `entries`. `isEditable`: a delivery changes it, unless the node `keepsEndpoints`. */
+export type EndpointList = { name: string; entries: string[]; separator: string; isEditable: boolean }
 
 /** What differs from the client's version of the folder. */
 export type FolderChanges = { ca: boolean; certificate: boolean; endpointsIn: (file: string) => boolean }

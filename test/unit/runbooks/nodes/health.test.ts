@@ -29,7 +29,7 @@ const read = async (s: Site, name: NodeName, runsChecks = false) => {
     async ({ cluster }) => {
       const all = await readNodes(cluster, undefined, { runsChecks })
       state = all.find(({ node }) => node.address === ADDRESSES[name])!
-      state.obstacle = (await state.delivery?.restartObstacle?.())?.message
+      state.obstacle = (await state.delivery?.restartObstacle?.([]))?.message
     },
     [],
     forRun(s.inventory(CHECKED)),

@@ -1,55 +1,26 @@
 import assert from 'node:assert/strict'
-import { rmSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { DECLINED } from '../../../../lib/cli/prompts.ts'
 import { interrupted } from '../../../../lib/errors/problem.ts'
-import { addPod, KUBELET, MANIFEST, type PodMachine } from '../../simulation/kubelet.ts'
-import { type ClientMachine, rejectNewFiles, writeFile } from '../../simulation/nodes.ts'
+import { KUBELET, MANIFEST } from '../../simulation/kubelet.ts'
+import { rejectNewFiles, writeFile } from '../../simulation/nodes.ts'
 import { slowTest } from '../../simulation/slow.ts'
-import { ACCESS, ADDRESSES, type NodeName, newSite, SETTINGS, type Site, SWAP } from './fixture.ts'
-
-const NODES = ['app1', 'app2'] as const
-const CERTIFICATE = '/etc/kubernetes/pki/apiserver-etcd-client.crt'
-const [OLD, NEW] = ['https://10.0.0.13:2379', 'https://10.0.0.14:2379']
-const withNodes = (...nodes: string[]) => ({ 'access.production': { kubernetes: true, nodes } })
-
-const setUp = async () => {
-  const { 'etcd.version': version, members } = SETTINGS
-  const site = newSite({ 'etcd.version': version, members, ...withNodes(ADDRESSES.app1, ADDRESSES.app2) })
-  await site.run('all')
-  return { site, reset: site.savepoint() }
-}
-let shared: ReturnType<typeof setUp> | undefined
-
-/** Two static pods that have their files. */
-const withPods = async (edit?: (manifest: string) => string) => {
-  shared ??= setUp()
-  const { site, reset } = await shared
-  reset()
-  site.w.failReads(() => false)
-  site.w.onAsked(() => {})
-  // Each pod is connected to each of its endpoints.
-  site.w.forge(({ address }, query, honest) =>
-    query.startsWith('output connected')
-      ? NODES.flatMap(name =>
-          podOn(site, name).started?.includes(`//${address}:`) ? `${ADDRESSES[name]}:40000` : [],
-        ).join('\n')
-      : honest,
-  )
-  for (const name of NODES) addPod(site.on(name), edit)
-  return site
-}
-
-const podOn = (s: Site, name: NodeName) => (s.on(name) as ClientMachine as PodMachine).pod
-const restarted = (s: Site) => s.actions(/^\S+(?=: stop_program)/)
-const hasCertificate = (s: Site, name: NodeName, path = CERTIFICATE) =>
-  s.textOn(name, path) === s.inFolder('production', 'production.crt')
-const renew = (s: Site) => rmSync(s.local('access/production/production.crt'))
-const withoutMember = (manifest: string) => manifest.replace(`,${OLD}`, '')
-const atKubespraysPaths = (manifest: string) =>
-  manifest
-    .replace(/(?<=--etcd-\w+file=)\/etc\/kubernetes\/pki(\/etcd)?/g, '/etc/ssl/etcd/ssl')
-    .replaceAll('/etc/ca-certificates', '/etc/ssl/etcd/ssl')
+import { ACCESS, ADDRESSES, SWAP } from './fixture.ts'
+import {
+  atKubespraysPaths,
+  CERTIFICATE,
+  hasCertificate,
+  kinds,
+  NEW,
+  NODES,
+  OLD,
+  podOn,
+  renew,
+  restarted,
+  withNodes,
+  withoutMember,
+  withPods,
+} from './pods.ts'
 
 describe('A static pod', () => {
   test('that has its files needs no change', slowTest(), async () => {
@@ -59,12 +30,12 @@ describe('A static pod', () => {
     assert.doesNotMatch(JSON.stringify(s.w.events), /kubeadm-outdated|node-/)
   })
 
-  test('that keeps crashing gets its files at the paths of its manifest, and the time of a back-off', async () => {
+  test('that keeps crashing gets its files at the paths of its manifest, and its back-off ends', async () => {
     const s = await withPods(atKubespraysPaths)
-    podOn(s, 'app1').started = undefined
+    Object.assign(podOn(s, 'app1'), { started: undefined, isStuck: true })
     await s.run(ACCESS)
     assert.ok(hasCertificate(s, 'app1', '/etc/ssl/etcd/ssl/apiserver-etcd-client.crt'))
-    assert.match(s.w.log.join('\n'), /10\.0\.0\.41: retry_for 420 /)
+    assert.deepEqual(s.actions(/^\S+(?=: systemctl restart kubelet)/), [ADDRESSES.app1])
   })
 
   for (const read of ['manifests_with_etcd', 'has_kubernetes'])
@@ -138,7 +109,7 @@ describe('A static pod', () => {
       renew(s)
       assert.match((await s.fails(ACCESS)).text, /app1 also uses another etcd, in --etcd-servers-overrides/)
       assert.doesNotMatch(s.w.log.join('\n'), /^10\.0\.0\.4/m)
-      s = await withPods(overrides(OLD))
+      s = await withPods(overrides(`${OLD};https://10.0.0.11:2379`))
       assert.equal(await s.run(ACCESS), 0)
       assert.match(
         (await s.fails('11-members', SWAP)).text,
@@ -221,18 +192,12 @@ describe('A new member', () => {
 })
 
 describe('The ConfigMap kubeadm-config', () => {
-  const kinds = async (s: Site) => {
-    await s.run('status').catch(() => {})
-    return s.w.events
-      .find(event => event.event === 'status')!
-      .findings.map(({ level, kind }) => `${level} ${kind}`)
-  }
-
   test('with a former member fails status, until a run has corrected it', async () => {
     const s = await withPods()
     const pod = podOn(s, 'app1')
     pod.configuration = pod.configuration!.replace(OLD, NEW)
     assert.ok((await kinds(s)).includes('fail kubeadm-outdated'))
+    assert.doesNotMatch(JSON.stringify(s.w.events), /kubectl/)
     await s.run(ACCESS)
     assert.ok(!(await kinds(s)).includes('fail kubeadm-outdated'))
   })

@@ -4,7 +4,10 @@ import { listedFew } from '../../../../../lib/util/text.ts'
 import type { ClusterSpec } from '../../../inventory/cluster.ts'
 import { compareVersions } from '../../../inventory/releases.ts'
 import { clientFolders } from '../../access.ts'
+import type { NodeState } from '../../nodes/layout.ts'
 import { readUsersAndRoles } from '../../users.ts'
+import { findApiserver } from './apiserver.ts'
+import { moveCopies } from './pod.ts'
 
 /** The oldest external etcd that passes the preflight checks of this kubeadm. */
 const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }
@@ -17,6 +20,19 @@ export function tooOldForKubeadm({ access = {}, etcd: { version } }: ClusterSpec
       `kubeadm may refuse etcd ${version}. kubeadm ${KUBEADM.version} needs ${KUBEADM.oldestEtcd} or newer`,
       { next: 'if you use kubeadm, upgrade etcd first: see docs/runbooks/10-upgrade.md' },
     )
+  )
+}
+
+/** For status. The kubelet chooses again at each of its starts, so the flags of today's process prove nothing. */
+export async function copiedManifest({ node, delivery }: NodeState) {
+  const pod = delivery && (await findApiserver(node))?.pod
+  if (!pod?.copies.length) return
+  return refused(
+    `The kubelet on ${node.name} may start ${listedFew(pod.copies)} instead of ${pod.manifest.path}`,
+    {
+      kind: 'manifest-copy',
+      next: moveCopies(node, pod),
+    },
   )
 }
 

@@ -3,9 +3,11 @@ import { clientFolders, folderPaths, hasNodes } from '../../access.ts'
 import { INSTALL } from '../../installed-files.ts'
 import { findPrefixes, startingWith } from '../../search.ts'
 import type { Program } from '../program.ts'
-import { secondKubernetes, tooOldForKubeadm } from './checks.ts'
+import { endpointLists, PLACES } from './apiserver.ts'
+import { copiedManifest, secondKubernetes, tooOldForKubeadm } from './checks.ts'
 import { askToEditManifests, outdatedConfigMap, updateConfigMap } from './kubeadm.ts'
-import { layout, PLACES } from './layout.ts'
+import { layout } from './layout.ts'
+import { restartOutage } from './restart.ts'
 
 /** The values of --etcd-prefix among these keys, such as `/registry/`. */
 export const kubernetesPrefixes = startingWith(/^.*\/(?=namespaces\/(default|kube-system)$)/)
@@ -39,6 +41,8 @@ export const kubernetes: Program = {
   },
   wrongClients: secondKubernetes,
   layout,
+  endpointLists,
+  restartOutage,
   askToEdit: askToEditManifests,
   afterDelivery: updateConfigMap,
   alwaysConnected: 'kube-apiserver',
@@ -62,10 +66,8 @@ export const kubernetes: Program = {
   },
   findings: async (_, readNodes) => {
     const nodes = (await readNodes()).filter(({ folder }) => folder.access.kubernetes)
-    return Map.groupBy(nodes, ({ folder }) => folder.user)
-      .values()
-      .map(outdatedConfigMap)
-      .toArray()
+    const clients = Map.groupBy(nodes, ({ folder }) => folder.user).values()
+    return [nodes.map(copiedManifest), clients.map(own => outdatedConfigMap(own)).toArray()]
   },
   remarks: ({ cluster }) => tooOldForKubeadm(cluster),
 }

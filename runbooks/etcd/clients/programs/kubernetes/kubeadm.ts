@@ -4,6 +4,7 @@ import {
   type Problem,
   paste,
   refused,
+  runbookCommand,
   unlessInterrupted,
   warning,
 } from '../../../../../lib/errors/problem.ts'
@@ -21,7 +22,9 @@ import { entriesIn } from '../../nodes/endpoints.ts'
 import type { NodeState } from '../../nodes/layout.ts'
 import { asValues } from '../../nodes/settings.ts'
 import { findApiserver } from './apiserver.ts'
-import { areRight, KUBESPRAY_DIRECTORY, serversInFolder } from './layout.ts'
+import { KUBESPRAY_DIRECTORY } from './layout.ts'
+import { restartOutage } from './restart.ts'
+import { hasName, judgeServers, serversInFolder } from './servers.ts'
 
 // `kubeadm upgrade` and `kubeadm join` write the manifest again, with the endpoints in the ConfigMap kubeadm-config.
 // The runs change that through the API of Kubernetes. Its keys in etcd are its own.
@@ -44,7 +47,14 @@ export async function askToEditManifests({ cluster, agree, report }: Run, nodes:
         ],
       }),
   )
-  const question = `kube-apiserver restarts on ${names(due.map(({ node }) => node))}, one node at a time. Change --etcd-servers in its manifest?`
+  const where = names(due.map(({ node }) => node))
+  const question = [
+    `kube-apiserver restarts on ${where}${due.length > 1 ? ', one node at a time' : ''}.`,
+    !due[0]!.delivery!.isDown && restartOutage(due[0]!.folder),
+    'If a pod does not start, its kubelet restarts too. Change --etcd-servers in its manifest?',
+  ]
+    .filter(Boolean)
+    .join(' ')
   cluster.runState.editsEndpoints ??= await agree(question).then(
     () => true,
     error => ([PERMANENT, DECLINED].includes(error.kind) ? false : Promise.reject(error)),
@@ -87,10 +97,14 @@ async function readConfigMap(nodes: NodeState[]) {
     const external = asValues(asValues(etcd)?.['external'])
     // Newer releases of kubeadm copy the endpoints into httpEndpoints, for their own checks.
     const keys = ['endpoints', ...(external?.['httpEndpoints'] ? ['httpEndpoints'] : [])]
-    const isCurrent = (value: unknown) => areRight(state.node, state.folder, entriesIn(value))
+    // An old backup can bring back the address of a member that no record has. No node uses it, and it does not answer.
+    const isTrusted = (entry: string) =>
+      hasName(state.node, entry) || nodes.some(({ delivery }) => delivery?.endpoints.includes(entry))
+    const judge = (value: unknown) => judgeServers(state.node, state.folder, entriesIn(value), isTrusted)
     const override = extraServers(asValues(apiServer)?.['extraArgs'])
-    const hasOldOverride = override !== undefined && !isCurrent(override)
-    const wrong = keys.filter(key => !isCurrent(external?.[key]))
+    const hasOldOverride = override !== undefined && !(await judge(override)).isRight
+    const lists = await Promise.all(keys.map(async key => ({ key, ...(await judge(external?.[key])) })))
+    const wrong = lists.filter(({ isRight }) => !isRight)
     return {
       ...state,
       request,
@@ -103,23 +117,26 @@ async function readConfigMap(nodes: NodeState[]) {
   return unread && { ...unread, isRight: false, text: undefined }
 }
 
-/** For status, and for a run that cannot change the ConfigMap. */
-export async function outdatedConfigMap(nodes: NodeState[]): Promise<Problem | undefined> {
+/** For status, and for a run that cannot change the ConfigMap. `hasTried`: a run has failed to change it. */
+export async function outdatedConfigMap(nodes: NodeState[], hasTried = false): Promise<Problem | undefined> {
   const found = await readConfigMap(nodes)
   if (!found || found.isRight) return
   const message =
     found.text === undefined
       ? 'Cannot read the endpoints in the ConfigMap kubeadm-config'
       : 'The ConfigMap kubeadm-config lacks the current endpoints'
+  const isMendedByRun = found.text !== undefined && found.editable.length > 0 && !hasTried
   return refused(message, {
     kind: 'kubeadm-outdated',
     because: 'the next kubeadm upgrade or join writes its endpoints into the manifest',
-    next: [
-      found.text === undefined &&
-        'a node needs a ready kube-apiserver, and a valid super-admin.conf in /etc/kubernetes, or else a valid admin.conf.',
-      "In that ConfigMap, replace the section etcd with that of the folder's kubeadm.yaml. Keep your paths, and remove any etcd-servers from extraArgs:",
-      command('kubectl -n kube-system edit configmap kubeadm-config'),
-    ],
+    next: isMendedByRun
+      ? runbookCommand('13-client-access')
+      : [
+          found.text === undefined &&
+            'a node needs a ready kube-apiserver, and a valid super-admin.conf in /etc/kubernetes, or else a valid admin.conf.',
+          "In that ConfigMap, replace the section etcd with that of the folder's kubeadm.yaml. Keep your paths, and remove any etcd-servers from extraArgs:",
+          command('kubectl -n kube-system edit configmap kubeadm-config'),
+        ],
   })
 }
 
@@ -135,10 +152,11 @@ export async function updateConfigMap(run: Run, nodes: NodeState[]): Promise<Pro
   const found = await readConfigMap(nodes)
   if (found?.text === undefined || !found.editable.length) return outdatedConfigMap(nodes)
 
-  const { node, folder, request, text, version } = found
-  const servers = serversInFolder(folder)
+  const { node, request, text, version, editable } = found
   const document = yaml().parseDocument(text)
-  for (const key of found.editable) document.setIn(['etcd', 'external', key], document.createNode(servers))
+  for (const { key, wanted } of editable)
+    document.setIn(['etcd', 'external', key], document.createNode(wanted))
+  const how = editable.map(({ key, wanted }) => `set etcd.external.${key} to ${wanted.join(',')}`).join('; ')
   const patch = JSON.stringify({
     metadata: { resourceVersion: version },
     data: { ClusterConfiguration: document.toString({ indentSeq: false, lineWidth: 0 }) },
@@ -149,10 +167,10 @@ export async function updateConfigMap(run: Run, nodes: NodeState[]): Promise<Pro
     'Update the endpoints in the ConfigMap kubeadm-config',
     [node],
     () => node.change`patch_kubernetes ${request} ${upload(patch)}`,
-    { notes: [{ host: node.name, what, how: `set etcd.external.endpoints to ${servers.join(',')}` }] },
+    { notes: [{ host: node.name, what, how }] },
   ).then(() => undefined, unlessInterrupted)
   if (run.options.dryRun) return failure
-  const outdated = await outdatedConfigMap(nodes)
+  const outdated = await outdatedConfigMap(nodes, true)
   if (outdated) outdated.details.output = failure?.details.output
   return outdated
 }

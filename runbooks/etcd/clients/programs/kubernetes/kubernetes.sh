@@ -5,12 +5,46 @@ is_gone() { # PID...
   for pid; do [ ! -d "/proc/$pid" ] || return; done
 }
 
-# Its supervisor starts it again. `crictl stop` sends the same signal.
-# Shown as: send SIGTERM to $1, and wait until it has exited
-stop_program() { # NAME
-  old=$(program_pids "$1")
+# After a signal, /readyz reports the shutdown, and then its port closes. A process that cannot start exits by itself.
+has_no_signal() { # URL [CERTIFICATE KEY]
+  case $(readyz_answer "$@") in *'[-]shutdown failed'* | *000) return 1 ;; esac
+}
+
+# Its supervisor starts it again. The kubelet or a killed run may have sent the signal, and a second signal would cut all requests.
+# Shown as: send SIGTERM to $1 after $2 s, unless it already stops, and wait until it has exited
+stop_program() { # NAME SECONDS URL [CERTIFICATE KEY]
+  old=$(program_pids "$1") signal_at=$(($(date +%s) + $2))
+  awaiting "the old $1 has exited"
+  shift 2
   # shellcheck disable=SC2086 # a list of numbers
-  { [ -z "$old" ] || kill $old 2>/dev/null || :; } && until_ok "the old $1 has exited" is_gone $old
+  until is_gone $old; do
+    if [ "$signal_at" ] && [ "$(date +%s)" -ge "$signal_at" ] && has_no_signal "$@"; then
+      kill $old 2>/dev/null || :
+      signal_at=''
+    fi
+    pause 0.5
+  done
+  trap - TERM
+}
+
+starts_within() { # SECONDS NAME
+  end=$(($(date +%s) + $1))
+  until [ "$(program_pids "$2")" ]; do
+    [ "$(date +%s)" -lt $end ] || return 1
+    pause 0.5
+  done
+}
+
+# Shown as: wait until $2 has passed for $1 s, so that each load balancer uses this node again
+wait_steady() { # SECONDS URL [CERTIFICATE KEY]
+  seconds=$1 since=$(date +%s)
+  shift
+  awaiting "kube-apiserver has been ready for $seconds s, so that each load balancer uses it again"
+  until [ $(($(date +%s) - since)) -gt "$seconds" ]; do
+    pause 1
+    is_ready "$@" >"$SESSION/last" || since=$(date +%s)
+  done
+  trap - TERM
 }
 
 # A container can have other files at the same paths. With a single mounted file, it would not see the new file.
@@ -18,12 +52,16 @@ sees_directory() { # PID DIRECTORY
   seen=$(stat -Lc %d:%i "/proc/$1/root$2") && [ "$seen" = "$(stat -Lc %d:%i "$2")" ]
 }
 
-readyz_status() { # URL [CERTIFICATE KEY]: prints the HTTP status. It presents the certificate only after a refusal
-  code=$(curl -gsk --noproxy '*' -m 5 -o /dev/null -w '%{http_code}' "$1") || :
-  case $#:$code in
-    3:40[13]) curl -gsk --noproxy '*' -m 5 -o /dev/null -w '%{http_code}' --cert "$2" --key "$3" "$1" || : ;;
-    *) printf %s "$code" ;;
+readyz_answer() { # URL [CERTIFICATE KEY]: prints the answer, and then the HTTP status. It presents the certificate only after a refusal
+  answer=$(curl -gsk --noproxy '*' -m 5 -w '\n%{http_code}' "$1") || :
+  case $#:$answer in
+    3:*40[13]) curl -gsk --noproxy '*' -m 5 -w '\n%{http_code}' --cert "$2" --key "$3" "$1" || : ;;
+    *) printf %s "$answer" ;;
   esac
+}
+
+readyz_status() { # URL [CERTIFICATE KEY]
+  readyz_answer "$@" | tail -n 1
 }
 
 is_ready() { # URL [CERTIFICATE KEY]

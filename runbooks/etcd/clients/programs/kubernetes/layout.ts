@@ -1,45 +1,27 @@
-import { dirname } from 'node:path'
-import { firstFailure, paste, refused, stopIf } from '../../../../../lib/errors/problem.ts'
+import { firstFailure, paste, refused } from '../../../../../lib/errors/problem.ts'
 import type { Host } from '../../../../../lib/steps/host.ts'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { waitFor } from '../../../../../lib/steps/wait.ts'
-import { linesOf, listed, names } from '../../../../../lib/util/text.ts'
 import { type ClientFolder, folderPaths } from '../../access.ts'
 import { inDirectory, type Places, tlsFiles } from '../../installed-files.ts'
-import { areCurrent, areOrWereOwn, areOwn } from '../../nodes/endpoints.ts'
-import { folderFiles, folderText, otherUse, requireNoOtherUse } from '../../nodes/files.ts'
-import type { Layout, LayoutOf, NodeFile, NodeState } from '../../nodes/layout.ts'
+import { folderFiles, otherUse, requireNoOtherUse } from '../../nodes/files.ts'
+import type { Layout, LayoutOf } from '../../nodes/layout.ts'
 import { conditionIfAbsent, notRunning } from '../../nodes/not-started.ts'
 import { unknownLayout } from '../../nodes/processes.ts'
-import { settingsFile } from '../../nodes/settings.ts'
-import { type Apiserver, fileInFlag, findApiserver, readyzOf } from './apiserver.ts'
-import { NAME, type Pod, withServers } from './pod.ts'
+import { type Apiserver, FILE_FLAGS, fileInFlag, findApiserver, PLACES, readyzOf } from './apiserver.ts'
+import { planFlags } from './flags.ts'
+import { NAME } from './pod.ts'
+import { restartRules, restartScript } from './restart.ts'
 
 // kube-apiserver gets its files where its flags have them. It loads a new certificate, but reads its CA only at startup.
-// A run edits only --etcd-servers, and only in a manifest. k0s and the tools that write a unit would undo any other edit.
 
-const FILE_FLAGS = ['etcd-cafile', 'etcd-certfile', 'etcd-keyfile']
 const OWN_FLAGS = /^kube-apiserver etcd-(ca|cert|key)file$/
-/** Seconds. The kubelet waits up to five minutes before it starts a pod that has crashed, and counts each signal as a crash. */
-const BACK_OFF = 420
+/** Seconds for a new pod, even if the old pod was not ready. */
+const POD_START = 90
+const FOR_K3S =
+  'k3s needs the entry { all: true, nodes, directory, unit: k3s.service }: see docs/kubernetes.md.'
 
-/** Kubernetes docs, "PKI certificates and requirements". /etc/kubernetes/pki/ca.crt is the CA of Kubernetes. */
-export const PLACES = {
-  ca: '/etc/kubernetes/pki/etcd/ca.crt',
-  pair: '/etc/kubernetes/pki/apiserver-etcd-client',
-  owner: 'root',
-}
 export const KUBESPRAY_DIRECTORY = '/etc/ssl/etcd/ssl'
-
-const flagsInFolder = (folder: ClientFolder) => linesOf(folderText(folder, 'kube-apiserver.flags'))
-
-export const serversInFolder = (folder: ClientFolder): string[] =>
-  flagsInFolder(folder).flatMap(line => /^--etcd-servers=(.*)/.exec(line)?.[1]?.split(',') ?? [])
-
-/** Whether these endpoints can stay: the members, a load balancer, or the member on this node. */
-export const areRight = (node: Host, folder: ClientFolder, servers: string[]): boolean =>
-  (areCurrent(node, servers, true) && servers.every(one => one.startsWith('https://'))) ||
-  String(servers) === String(serversInFolder(folder))
 
 /** The paths in the flags, or why a delivery cannot replace these files. */
 async function filesInFlags(node: Host, folder: ClientFolder, apiserver: Apiserver) {
@@ -48,32 +30,6 @@ async function filesInFlags(node: Host, folder: ClientFolder, apiserver: Apiserv
   const obstacle =
     files.find(file => file.obstacle)?.obstacle ?? (await otherUse(node, folder, paths, OWN_FLAGS))
   return obstacle ? { obstacle } : { paths }
-}
-
-/** `obstacle`: why the run cannot replace the files in its flags. */
-function wrongFlags(
-  node: Host,
-  folder: ClientFolder,
-  hasWrongServers: boolean,
-  obstacle?: string,
-  pod?: Pod,
-) {
-  const wrong = [...(hasWrongServers ? ['etcd-servers'] : []), ...(obstacle ? FILE_FLAGS : [])]
-  if (!wrong.length) return
-  return refused(`${NAME} on ${node.name} needs other flags`, {
-    because: obstacle ?? 'its --etcd-servers has neither the current members nor the load balancers',
-    next: [
-      pod?.copies[0] && `move ${listed(pod.copies)} out of the kubelet's directory.`,
-      pod &&
-        !obstacle &&
-        'With --yes, a run edits a manifest that has only members as its endpoints. Otherwise:',
-      'set these flags, on one node at a time, and restart it. Keep --etcd-prefix and all other flags:',
-      flagsInFolder(folder)
-        .filter(line => wrong.some(name => line.startsWith(`--${name}=`)))
-        .map(paste),
-      `The folder's README.md shows where they are.${obstacle ? ` A pod must mount ${dirname(PLACES.pair)}.` : ''} Then run the same command again.`,
-    ],
-  })
 }
 
 /** A pod that does not run shows no user. Then the key keeps its owner. */
@@ -88,16 +44,29 @@ async function atPlaces(node: Host, folder: ClientFolder, places: Places, apiser
   return folderFiles(node, folder, files, await ownerOf(node, files[2].path, apiserver?.process))
 }
 
+/** k3s has kube-apiserver inside its own process, and takes its files from other settings. */
+const ofK3s = (node: Host, { user, access }: ClientFolder) =>
+  refused(`${node.name} runs k3s, which is not a layout for kubernetes: true`, {
+    next: [
+      `give ${user} this entry in the inventory, and follow “k3s” in docs/kubernetes.md:`,
+      paste(
+        `${user}: { all: true, nodes: [${access.nodes?.join(', ')}], directory: /etc/rancher/k3s/etcd, unit: k3s.service }`,
+      ),
+    ],
+  })
+
 /** kubespray fails if /etc/kubernetes/pki exists before its first run. It installs kubeadm only during that run. */
 async function withoutApiserver(node: Host, folder: ClientFolder): Promise<Layout> {
-  const isEmpty = !(await node.test('has_kubernetes'))
+  const [hasKubernetes, k3s] = await Promise.all([node.test('has_kubernetes'), node.unit('k3s.service')])
+  if (k3s.LoadState === 'loaded') throw ofK3s(node, folder)
+  const isEmpty = !hasKubernetes
   const message = `${NAME} does not run on ${node.name}, as a unit, a static pod or below k0s`
   const [path] = folderPaths(node.cluster, [folder])
   const how = isEmpty
     ? `run kubespray with ${path}/kubespray.yml: its files are in ${KUBESPRAY_DIRECTORY}. For kubeadm or k0s, install that program first, and run all.ts again`
     : `start it as ${path}/README.md shows. Its certificates are installed`
   const places = isEmpty ? inDirectory(folder, KUBESPRAY_DIRECTORY, 'root') : PLACES
-  const leftToDo = await notRunning(node, folder, message, how)
+  const leftToDo = await notRunning(node, folder, message, `${FOR_K3S} Otherwise ${how}`)
   return {
     user: 'root',
     files: await atPlaces(node, folder, places),
@@ -107,51 +76,6 @@ async function withoutApiserver(node: Host, folder: ClientFolder): Promise<Layou
     condition: conditionIfAbsent(leftToDo),
     leftToDo,
   }
-}
-
-/** The restart of a ready kube-apiserver needs another that is ready, unless the control plane has only one node. */
-const lastReady = (node: Host, others: NodeState[]) =>
-  others.length > 0 &&
-  !others.some(({ delivery }) => delivery && !delivery.isDown) &&
-  refused(`${node.name} has the last kube-apiserver that is ready, and its files need a restart`, {
-    next: `repair ${names(others.map(one => one.node))}, or remove it from the nodes. Then run the same command again`,
-  })
-
-const withoutKubelet = (node: Host) =>
-  refused(`The kubelet does not run on ${node.name}, so ${NAME} would not start again`, {
-    next: 'start the kubelet. Then run the same command again',
-  })
-
-/** kube-apiserver uses one CA file and one certificate for all its etcd clusters. */
-const otherOverrides = (node: Host) =>
-  refused(`${NAME} on ${node.name} also uses another etcd, in --etcd-servers-overrides`, {
-    because:
-      'it has one certificate for both clusters, so the files of this cluster would lock it out of the other',
-    next: 'move those resources into this cluster, and remove that flag. Or remove the key nodes, and give both clusters the same CA',
-  })
-
-const oldOverrides = (node: Host, folder: ClientFolder) =>
-  refused(`--etcd-servers-overrides of ${NAME} on ${node.name} has a former member`, {
-    next: ['give that flag these endpoints, or remove it:', paste(serversInFolder(folder).join(';'))],
-  })
-
-const restartUnit = (unit: string) => sh`
-  systemctl reset-failed ${unit} 2>/dev/null || :
-  systemctl restart ${unit} --no-block
-  wait_ready ${unit}`
-
-/** The old manifest is kept only for a rollback. The kubelet would start a copy in its directory. */
-async function editedManifest(node: Host, folder: ClientFolder, pod: Pod): Promise<NodeFile | undefined> {
-  const servers = serversInFolder(folder)
-  const text = withServers(pod, servers)
-  if (!text) return
-  const file = await settingsFile(
-    node,
-    pod.manifest,
-    { text, keys: [] },
-    { group: 'root', hasPassword: false },
-  )
-  return { ...file, how: `set --etcd-servers=${servers.join(',')}`, changesEndpoints: true }
 }
 
 const readyzStatus = (node: Host, readyz: string[]) => node.output(sh`readyz_status ${readyz}`)
@@ -177,45 +101,41 @@ async function untilStarted(node: Host) {
 
 export const layout: LayoutOf = async (node, folder, isResumed) => {
   if (isResumed) await untilStarted(node)
-  const apiserver = await findApiserver(node)
-  if (!apiserver) return withoutApiserver(node, folder)
-  const { process, pod, servers, overrides } = apiserver
-  if (!(await areOrWereOwn(node, folder, overrides))) throw otherOverrides(node)
+  const found = await findApiserver(node)
+  if (!found) return withoutApiserver(node, folder)
+  // An unverified change restarts it in any case.
+  const apiserver = isResumed ? { ...found, differing: undefined } : found
+  const { process, pod, endpoints, differing } = apiserver
 
   const readyz = readyzOf(apiserver)
   const [{ paths, obstacle }, status] = await Promise.all([
     filesInFlags(node, folder, apiserver),
     readyzStatus(node, readyz),
   ])
+  const { manifest, isEditable, leftToDo } = await planFlags(node, folder, apiserver, obstacle)
   if (/^40[13]$/.test(status))
     throw unknownLayout(`${NAME} refuses to show /readyz, also to --kubelet-client-certificate`)
+  // The old process would pass the check of its restart.
+  if (!process && status === '200')
+    throw unknownLayout(`${NAME} is ready, but its process is not in a cgroup of the kubelet's pods`)
 
   const owner = await ownerOf(node, paths?.[2] ?? `${PLACES.pair}.key`, process)
   const inFlags = tlsFiles(folder, PLACES).map((file, at) => ({ ...file, path: paths?.[at] ?? file.path }))
   const files = await (paths
     ? folderFiles(node, folder, inFlags, owner)
     : atPlaces(node, folder, PLACES, apiserver))
-  const edited =
-    pod &&
-    paths &&
-    node.cluster.runState.editsEndpoints !== false &&
-    (await areOrWereOwn(node, folder, servers))
-      ? await editedManifest(node, folder, pod)
-      : undefined
-  const hasWrongServers = !areRight(node, folder, servers)
-  const manifest = hasWrongServers ? edited : undefined
-  const leftToDo =
-    wrongFlags(node, folder, hasWrongServers && !manifest, obstacle, pod) ??
-    (areOwn(node, overrides) ? undefined : oldOverrides(node, folder))
   const isDown = status !== '200'
-  // After a restore on new addresses, no file can make it ready. The operator restarts it with the new flags.
-  const isCutOff = isDown && leftToDo && !isResumed
-  const isStopped = pod && !pod.isSupervised && !process
+  // After a restore on new addresses, no file can make it ready. It restarts with its new flags.
+  const isCutOff = isDown && leftToDo && !manifest && !isResumed
+  const isStopped = pod && !pod.kubelet && !process
   const used = isCutOff || isStopped ? undefined : paths
   const { pid, unit } = process ?? {}
-  const patience = (seconds: number) => (pod && seconds ? BACK_OFF : seconds)
+  // A pod that cannot start may be in the kubelet's back-off. Any new file may be its cure.
+  const cannotStart = pod !== undefined && status === '000'
+  const patience = (seconds: number) => (pod && seconds ? Math.max(seconds, POD_START) : seconds)
   return {
     user: owner.user,
+    rootAccounts: pod?.owners,
     files: [...files, ...(manifest ? [manifest] : [])],
     processes: used
       ? [
@@ -224,8 +144,9 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
             pid,
             isCrashing: !pid,
             startupFiles: used.slice(0, 1),
-            alsoRestartsFor: manifest?.path,
-            restart: unit ? restartUnit(unit) : sh`stop_program ${NAME}`,
+            alsoRestartsFor: [manifest?.path ?? [], cannotStart ? used : []].flat(),
+            outdated: manifest && differing && 'it has other endpoints than its manifest',
+            restart: restartScript(apiserver, isDown, Boolean(manifest || isResumed)),
           },
         ]
       : [],
@@ -236,14 +157,10 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
     // With other flags, the process does not use the new files yet.
     check:
       used && (seconds => sh`retry_for ${patience(seconds)} ${`${NAME} is not ready`} is_ready ${readyz}`),
-    endpoints: servers,
-    keepsEndpoints: !edited,
+    endpoints: endpoints.servers,
+    keepsEndpoints: !isEditable,
     isDown,
     leftToDo,
-    beforeRestarts: async ({ options }, restarts, others) => {
-      if (restarts.length && pod?.isSupervised === false) throw withoutKubelet(node)
-      if (restarts.length && !isDown && !options.dryRun) await stopIf(lastReady(node, await others()))
-      return {}
-    },
+    ...restartRules(node, folder, apiserver, isDown),
   }
 }

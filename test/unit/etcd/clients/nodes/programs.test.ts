@@ -16,6 +16,21 @@ test('A promoted node has no upstream, although it keeps its primary_conninfo', 
   assert.equal(await upstream(), '10.0.0.11\n')
 })
 
+for (const [cgroup, isFound] of [
+  ['/kubepods.slice/kubepods-burstable.slice/cri-containerd-1.scope', true],
+  ['/system.slice/containerd.service/kubepods-burstable-pod1.slice:cri-containerd:1', true],
+  ['/system.slice/kubepods-burstable-pod1.slice:cri-containerd:1', true],
+  ['/system.slice/billing.service/kubepods-burstable-pod1.slice:cri-containerd:1', false],
+] as const)
+  test(`A process in ${cgroup} is ${isFound ? '' : 'not '}a pod`, async t => {
+    const box = sandbox(t, { '/proc/': 'proc/' })
+    mkdirSync(box.at('proc/5'), { recursive: true })
+    box.write('proc/5/cgroup', `0::${cgroup}\n`)
+    box.write('proc/5/cmdline', 'kube-apiserver\0--v=2\0')
+    const { code } = await box.run([call(['supervisor_of', '5', 'kube-apiserver'])])
+    assert.equal(code === 0, isFound)
+  })
+
 const UNIT = '/system.slice/patroni.service'
 
 for (const [title, cgroups, mainPid, isFound] of [
