@@ -178,6 +178,10 @@ export const ROWS: Row[] = [
       '`status`, the dry run, the question and the real run agree about each client. No node is locked out unless the question has named it',
       '13-client-access, status',
     ],
+    16: [
+      'A joined [Kubernetes](../../docs/kubernetes.md) cluster loses no open request when its endpoints change, and returns after a restore on new addresses',
+      '09-restore, 11-members, 13-client-access',
+    ],
     17: [
       'Several Patroni clusters share one namespace, each with [its own client](../../docs/patroni.md#give-each-database-its-own-client)',
       '13-client-access',

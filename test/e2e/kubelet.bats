@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
-# examples/kubernetes.yaml goes through its life below three real kubelets, while a client writes. The tests build on one another.
+# examples/kubernetes.yaml goes through its life in a joined cluster, while clients write, and keep slow requests open.
+# The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -11,7 +12,7 @@ load clients/kubelet.bash
 
 setup_file() {
   needs_kubelet
-  example_lab e2e-kubelet --members 6 --lbs 4
+  example_lab e2e-kubelet --members 9 --lbs 4
   # The second line is for the nodes.
   SUDO_PASSWORD+=$'\n'$SUDO_PASSWORD
 }
@@ -36,7 +37,7 @@ teardown() { note_failure; }
   at $KUBESPRAY_NODE test ! -e /etc/kubernetes
 }
 
-@test 'H13: kubeadm starts with the folder, and the other steps end with a healthy cluster' {
+@test 'H13: kubeadm init and join work with the folder, and the other steps end with a healthy cluster' {
   install_kubeadm $KUBESPRAY_NODE
   start_control_plane
   start_writer
@@ -60,24 +61,18 @@ teardown() { note_failure; }
   control_plane_holds
 }
 
-@test "H13: a revocation repairs a pod in CrashLoopBackOff, at kubespray's paths" {
+@test "H13: a revocation repairs a pod in CrashLoopBackOff, at kubespray's paths, and ends the back-off" {
+  stop_clients
   at $KUBESPRAY_NODE sh -c "echo damaged >$(file_in_flag $KUBESPRAY_NODE key) && kill -KILL \$(pgrep -x kube-apiserver)"
   eventually 400 waits_for $KUBESPRAY_NODE 1m20s
+  start_writer
   run -1 runbook status
+  before=$(kubelet_pid $KUBESPRAY_NODE)
   cp $FOLDER/kubernetes.crt "$BATS_TEST_TMPDIR"
   answered 13-client-access --revoke kubernetes
   run -1 cmp $FOLDER/kubernetes.crt "$BATS_TEST_TMPDIR/kubernetes.crt"
+  [ "$(kubelet_pid $KUBESPRAY_NODE)" != "$before" ]
   at $KUBESPRAY_NODE test ! -e /etc/kubernetes/pki/apiserver-etcd-client.crt
-  control_plane_holds
-}
-
-# The kubelet still remembers the crashes of the last stage, and counts the restart as another.
-@test "H13: both CAs are replaced, and the run outwaits the kubelet's back-off" {
-  old=$(sed -n 2p pki/main/client-ca.crt)
-  answered 12-rotate-certificates --ca
-  waits_for $KUBESPRAY_NODE 2m40s
-  answered 12-rotate-certificates --finish
-  run -1 grep -Fx "$old" $FOLDER/ca.crt
   control_plane_holds
 }
 
@@ -86,15 +81,25 @@ teardown() { note_failure; }
   connect=(at 11 curl -fsS -m 5 --cacert /etc/etcd/ssl/client-ca.crt --cert /root/retired.pem "https://$NET.11:2379/version")
   "${connect[@]}"
   edit "s/ $NET.102,//"
+  start_writer
   answered all
   run ! "${connect[@]}"
   run -1 has_folder 102
   run ! create 102 retired
-  at 102 sh -c 'systemctl stop kubelet; kill -KILL $(pgrep -x kube-apiserver) || :'
+  destroy 102
   control_plane_holds
 }
 
-@test 'H13: three new members replace all members, and reach each manifest and the ConfigMap' {
+# With two nodes, the writer needs each node before the other stops.
+@test 'H13: both CAs are replaced, and no restart cuts a request' {
+  old=$(sed -n 2p pki/main/client-ca.crt)
+  answered 12-rotate-certificates --ca
+  answered 12-rotate-certificates --finish
+  run -1 grep -Fx "$old" $FOLDER/ca.crt
+  control_plane_holds
+}
+
+@test 'H13 H16: three new members replace all members, reach each manifest and the ConfigMap, and cut no request' {
   cp "$CLIENTS/acknowledged" "$CLIENTS/in-backup"
   answered 08-backup --now | grep -o 'main-etcd.*\.db' | tail -n 1 >"$CLIENTS/backup"
   before=$(cluster_configuration | grep -v :2379)
@@ -128,12 +133,39 @@ teardown() { note_failure; }
 
 @test 'H13: kubeadm upgrade diff shows no change of the endpoints' {
   runbook all --dry-run
-  prepare_upgrade 101
   run -0 at 101 kubeadm upgrade diff v$KUBERNETES_VERSION
   [[ $output != *etcd-servers* ]]
-  has_always_served
-  # The diff would show other endpoints.
-  at 101 sed -i "s/$NET.16:/$NET.13:/" $MANIFEST
+  # The diff would show other endpoints. The kubelet must not apply them.
+  at 101 sh -c "systemctl stop kubelet && cp $MANIFEST /root/manifest && sed -i s/:2379/:2479/ $MANIFEST"
   run -0 at 101 kubeadm upgrade diff v$KUBERNETES_VERSION
+  at 101 sh -c "cp /root/manifest $MANIFEST && systemctl start kubelet"
   [[ $output == *"+    - --etcd-servers=$(member_urls)"* ]]
+  has_always_served
+}
+
+@test 'H13: status reports a copy next to the manifest, and its advice ends that' {
+  stop_clients
+  at 101 sh -c "sed s/$NET.$(first_member):/$NET.13:/ $MANIFEST >/root/copy && mv /root/copy $MANIFEST.bak"
+  run -1 runbook status
+  [[ $output == *"may start $MANIFEST.bak instead of"* ]]
+  at 101 sh -c "$(grep -m 1 -o "mv --backup[^']*" <<<"$output")"
+  eventually 180 runbook status
+}
+
+@test 'H16: all members are lost, the nodes reboot, and a restore on new addresses brings the API back' {
+  answered 08-backup --now
+  destroy 14 15 16
+  for node in $(nodes); do fault restart "lb$((node - 100))"; done
+  for node in $(nodes); do eventually 300 waits_for "$node" 20s; done
+  edit "s/^      etcd4: .*/      etcd7: $NET.17/; s/^      etcd5: .*/      etcd8: $NET.18/; s/^      etcd6: .*/      etcd9: $NET.19/"
+  guide docs/restic.md 'Restore after all hosts are lost'
+  for node in $(nodes); do
+    seconds=$(($(started_at "$node") - $(at "$node" stat -c %Y $MANIFEST)))
+    echo "# kube-apiserver on $node has started $seconds s after its edit" >&3
+    [ "$seconds" -lt 45 ]
+  done
+  answered 15-monitoring
+  answered 08-backup --now
+  start_writer
+  control_plane_holds
 }

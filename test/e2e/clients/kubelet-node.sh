@@ -1,5 +1,6 @@
 #!/bin/sh
-# kubelet-node.sh VERSION ADDRESS gives a lab host containerd and a standalone kubelet, whose programs are in /usr/local/bin.
+# kubelet-node.sh VERSION ADDRESS CGROUP gives a lab host containerd and a kubelet, whose programs are in /usr/local/bin.
+# CGROUP is the start of each container's cgroup. kubeadm writes the kubelet's settings.
 # The host shares the kernel with the machine. So it gets no cgroup controllers, and no writable /proc/sys.
 set -eu
 
@@ -19,12 +20,13 @@ END
   rm -r "$PWD"
 }
 
-mkdir -p /etc/containerd /etc/kubernetes/manifests /var/lib/kubelet /etc/kubelet-sysctls
+mkdir -p /etc/containerd /etc/kubernetes/manifests /etc/kubelet-sysctls
+printf %s "$3" >/etc/containerd/cgroup
 
 cat >/etc/containerd/config.toml <<END
 version = 2
 [plugins."io.containerd.grpc.v1.cri"]
-  sandbox_image = "images.example.com/pause:lab"
+  sandbox_image = "images.example.com/pause:3.10.1"
   disable_apparmor = true
   disable_cgroup = true
   disable_hugetlb_controller = true
@@ -40,8 +42,8 @@ install /dev/stdin /usr/local/bin/runc-without-limits <<'END'
 #!/bin/sh
 for word; do
   if [ "${previous-}" = --bundle ]; then
-    jq --arg id "${word##*/}" '.linux.resources = {} | del(.process.oomScoreAdj)
-      | .linux.cgroupsPath = "/kubepods.slice/kubepods-burstable.slice/cri-containerd-\($id).scope"' \
+    jq --arg cgroup "$(cat /etc/containerd/cgroup)${word##*/}" \
+      '.linux.resources = {} | del(.process.oomScoreAdj) | .linux.cgroupsPath = $cgroup' \
       "$word/config.json" >"$word/config.new" && mv "$word/config.new" "$word/config.json"
   fi
   previous=$word
@@ -55,26 +57,8 @@ Type=notify
 ExecStart=/usr/local/bin/containerd
 Delegate=yes
 KillMode=process
-END
-
-cat >/var/lib/kubelet/config.yaml <<END
-apiVersion: kubelet.config.k8s.io/v1beta1
-kind: KubeletConfiguration
-staticPodPath: /etc/kubernetes/manifests
-address: 127.0.0.1
-authentication: { webhook: { enabled: false } }
-authorization: { mode: AlwaysAllow }
-cgroupDriver: cgroupfs
-cgroupsPerQOS: false
-enforceNodeAllocatable: []
-evictionHard: {}
-failSwapOn: false
-featureGates: { KubeletInUserNamespace: true }
-imageGCHighThresholdPercent: 100
-localStorageCapacityIsolation: false
-makeIPTablesUtilChains: false
-oomScoreAdj: 0
-resolvConf: ""
+[Install]
+WantedBy=multi-user.target
 END
 
 # The kubelet sets these three sysctls unless it reads the values that it wants.
@@ -83,17 +67,23 @@ echo 10 >/etc/kubelet-sysctls/ten
 cat >/etc/systemd/system/kubelet.service <<END
 [Service]
 ExecStartPre=ln -sf /dev/null /dev/kmsg
-ExecStart=/usr/local/bin/kubelet --config=/var/lib/kubelet/config.yaml --node-ip=$2
+ExecStart=/usr/local/bin/kubelet --config=/var/lib/kubelet/config.yaml --node-ip=$2 \\
+  --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf
 BindReadOnlyPaths=/etc/kubelet-sysctls/one:/proc/sys/vm/overcommit_memory
 BindReadOnlyPaths=/etc/kubelet-sysctls/one:/proc/sys/kernel/panic_on_oops /etc/kubelet-sysctls/ten:/proc/sys/kernel/panic
 Restart=always
 RestartSec=10
+[Install]
+WantedBy=multi-user.target
 END
 
 ldconfig
 systemctl daemon-reload
-systemctl start containerd
-import_image images.example.com/pause:lab /bin/sleep /pause infinity
-import_image "images.example.com/kube-apiserver:$1" /root/kube-apiserver /usr/local/bin/kube-apiserver
-rm /root/kube-apiserver
-systemctl start kubelet
+systemctl enable --now containerd
+import_image images.example.com/pause:3.10.1 /bin/sleep /pause infinity
+for name in kube-apiserver kube-controller-manager kube-scheduler; do
+  import_image "images.example.com/$name:$1" "/root/$name" "/usr/local/bin/$name"
+  rm "/root/$name"
+done
+# As after the installation of its package, it keeps failing until kubeadm has run.
+systemctl enable --now kubelet
