@@ -69,7 +69,8 @@ async function retireCertificates(run: Run<'revoke-unlisted'>): Promise<void> {
 /** Ends the access of all that the inventory no longer lists, and the revoked certificates that wait for no delivery. */
 export async function revokeWithoutPlan(run: Run<'revoke-unlisted' | 'revoke' | 'now'>): Promise<void> {
   const { cluster, members, options } = run
-  if (!options.own.has('now')) await stopIf(askPrograms(({ stillNeeded }) => stillNeeded?.(cluster)))
+  if (!options.own.has('now'))
+    await stopIf(askPrograms(({ stillNeeded }) => stillNeeded?.(cluster, options.own.list('revoke'))))
   const removed = removedClients(cluster)
   await retireCertificates(run)
   await deleteUsers(run, removed)

@@ -22,8 +22,8 @@ export type Program = {
   wrongFolder?: (run: Run, folder: ClientFolder) => Promise<Problem | undefined>
   /** Why 13-client-access must not set up its clients as they are listed. --clients-updated lifts that. */
   wrongClients?: (cluster: Cluster, member?: Host) => Promise<Problem | undefined>
-  /** Why the access that the inventory takes away must not end yet. --now lifts that. */
-  stillNeeded?: (cluster: Cluster) => Promise<Problem | undefined>
+  /** Why the access that the inventory or --revoke takes away must not end yet. --now lifts that. */
+  stillNeeded?: (cluster: Cluster, revoked: string[]) => Promise<Problem | undefined>
 
   // ---- Its nodes
   layout?: LayoutOf

@@ -79,6 +79,14 @@ describe('a client with a scope', () => {
       assertUnharmed(s)
     },
   )
+
+  test('needs its folder before --revoke ends the certificate of its Patroni', slowTest(), async () => {
+    const s = await siteAt()
+    const { text } = await s.fails(`${ACCESS} --revoke pg`, { 'access.main': scoped('main') })
+    assertUnharmed(s)
+    assert.match(text, /still needs the access that pg would lose.*without --revoke/s)
+    assert.deepEqual(s.w.log, [])
+  })
 })
 
 for (const [what, other] of [
@@ -88,6 +96,7 @@ for (const [what, other] of [
   test(`a revocation leaves the Patroni of a client with ${what} alone`, slowTest(), async () => {
     const s = await siteAt()
     addKeys(s, 'main2', '10.0.0.45')
+    if ('scope' in other) await s.run(ACCESS, { 'access.other': other })
     await s.run(`${ACCESS} --revoke pg`, { 'access.other': other }).catch(error => {
       // The simulated machine of that client has no Patroni.
       assert.match(error.message, /^10\.0\.0\.45 has no Unix account/)

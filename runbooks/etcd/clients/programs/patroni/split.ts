@@ -11,12 +11,13 @@ import { canDemote, isClientOf, NAMESPACE, searchCluster } from './search.ts'
  * A Patroni that gets its own client still has the credentials of the client for the whole namespace.
  * A run ends access before it sets up a new client, so these two changes need two runs.
  */
-export async function stillNeeded(cluster: Cluster): Promise<Problem | undefined> {
+export async function stillNeeded(cluster: Cluster, revoked: string[]): Promise<Problem | undefined> {
   const folders = clientFolders(cluster)
   const added = folders.filter(({ access, path, store }) => access.scope && !store.exists(path))
   if (!added[0]) return
   const directory = dirname(added[0].path)
   const losingAccess = new Set([
+    ...revoked,
     ...removedClients(cluster),
     ...(await changedNodes(cluster)).leaving.map(({ user }) => user),
     ...folders.flatMap(({ user, access }) => (access.scope ? user : [])),
@@ -31,7 +32,9 @@ export async function stillNeeded(cluster: Cluster): Promise<Problem | undefined
       return refused(`Patroni (${listedFew(inUse)}) still needs the access that ${user} would lose`, {
         because: `it does not have the folder of ${describeFolders(successors)} yet, so PostgreSQL would become read-only`,
         next: [
-          `list ${user} as it was, keep the new clients, and run this again. Change ${user} after that run.`,
+          revoked.includes(user)
+            ? `run this without --revoke first. Revoke ${user} after that run.`
+            : `list ${user} as it was, keep the new clients, and run this again. Change ${user} after that run.`,
           'To end its access anyway, add --now to 13-client-access.',
         ],
       })
