@@ -87,6 +87,15 @@ describe('a client with a scope', () => {
     assert.match(text, /still needs the access that pg would lose.*without --revoke/s)
     assert.deepEqual(s.w.log, [])
   })
+
+  test('needs its folder first while the state of Patroni is unknown', slowTest(), async () => {
+    const s = await siteAt()
+    s.w.forge((_, query, honest) => (query.includes('patroni_values') ? '' : honest))
+    const edit = { 'access.main': scoped('main'), 'access.pg': undefined }
+    const { text } = await s.fails(`${ACCESS} ${CONFIRM}`, edit)
+    assert.match(text, /^Patroni \(\/service\/main\/\) may still need the access that pg would lose/)
+    assert.deepEqual(s.w.log, [])
+  })
 })
 
 for (const [what, other] of [
