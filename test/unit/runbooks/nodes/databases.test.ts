@@ -60,6 +60,7 @@ describe('a client with a scope', () => {
     assert.equal(s.textOn('pg1', '/etc/patroni/etcd/second.key'), s.inFolder('second', 'second.key'))
     assert.deepEqual([s.textOn('pg1', PATRONI_FILE), s.textOn('pg1', VIP_FILE)], before)
     assert.match(printed(s), /The Patroni of second does not run on 10.0.0.42. The one there belongs to pg/)
+    assert.match(printed(s), /correct the line of second in the inventory. Only for a new Patroni cluster: /)
   })
 
   test(

@@ -45,7 +45,9 @@ const onlyNeighbours = async (node: Host, folder: ClientFolder, how: string) => 
       next: `when ${owner} works, remove ${node.name} from the nodes of ${user}. If no node is left, remove ${user}`,
     })
   const message = `The Patroni of ${user} does not run on ${node.name}. The one there belongs to ${owner}`
-  return notRunning(node, folder, message, `correct the nodes of ${user}, or ${how}`)
+  // With the scope or namespace of this folder, the neighbour would start a second primary.
+  const next = `correct the line of ${user} in the inventory. Only for a new Patroni cluster: ${how}`
+  return notRunning(node, folder, message, next)
 }
 
 const withoutPatroni = async (node: Host, folder: ClientFolder): Promise<Layout> => {
