@@ -85,7 +85,11 @@ describe('The question and the dry run name the gap of a synchronous standby', (
   const STANDBY = '{"leader":"pg1","sync_standby":"pg2"}'
   for (const [config, sync, gap] of [
     [{}, '{"leader":"pg1","sync_standby":null}', undefined],
-    [{ loop_wait: 3 }, STANDBY, /standby of .service.main. reboots \(now pg2\), commits wait for about 3 s\./],
+    [
+      { loop_wait: 3 },
+      STANDBY,
+      /standby of .service.main. reboots \(now pg2\), commits wait for about 3 s\./,
+    ],
     [{ synchronous_mode_strict: true }, STANDBY, /If no other replica streams, they wait until one does/],
     [{ postgresql: { parameters: { synchronous_standby_names: '*' } } }, '{}', /until it streams again/],
   ] as const)
@@ -128,7 +132,8 @@ test('the titles of its processes show the state of PostgreSQL', async t => {
   assert.equal(await read(['a: checkpointer', 'b: walwriter']), 'a runs\nb leads\n')
   for (const title of [STREAMING, 'main: walreceiver'])
     assert.equal(await read([title], { sockets }), 'main streams\n')
-  assert.equal(await read([STREAMING]), '', 'not connected')
+  assert.equal(await read([STREAMING]), 'main streams\n', 'in a container, whose sockets ss does not show')
+  assert.equal(await read(['main: walreceiver']), '', 'not connected')
   assert.equal(await read([STREAMING], { sockets, age: 100 }), '', 'has not stayed up')
   assert.equal(await read(['main: walreceiver idle'], { sockets }), '', 'on another timeline')
   assert.equal(await read(['main: walwriter shop [local] idle']), '', 'a session of a user with that name')

@@ -19,8 +19,13 @@ patroni_databases() { # prints `SCOPE runs` for each PostgreSQL, and also `SCOPE
       checkpointer) state=runs ;;
       walwriter) state=leads ;;
       # update_process_title = off leaves out the activity.
-      walreceiver | 'walreceiver streaming '[0-9A-F]*/*)
+      walreceiver)
         receives_wal "${process##*/}" || continue
+        state=streams
+        ;;
+      # This title appears after the first WAL. ss does not show the sockets of a container.
+      'walreceiver streaming '[0-9A-F]*/*)
+        has_stayed_up "${process##*/}" || continue
         state=streams
         ;;
       *) continue ;;
