@@ -47,7 +47,7 @@ const ownKeys = ({ members, loadBalancers, virtualAddress, etcd, haproxy, runSta
 })
 
 /** Whether each of these endpoints is a host of this cluster, or its virtual IP. A kept endpoint counts after `originsOf`. */
-const areOwn = (node: Host, entries: string[]): boolean => {
+export const areOwn = (node: Host, entries: string[]): boolean => {
   const own = Object.values(ownKeys(node.cluster)).flat(2)
   return entries.every(entry => parseEndpoints(node, [entry]).some(one => own.includes(keyOf(one))))
 }
