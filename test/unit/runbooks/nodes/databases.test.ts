@@ -81,6 +81,17 @@ describe('a client with a scope', () => {
     },
   )
 
+  test('keeps the old access after a first run that has not reached the primary', slowTest(), async () => {
+    const s = await siteAt()
+    const added = { 'access.main': scoped('main') }
+    s.w.failReads(({ name }, script) => name === ADDRESSES.pg1 && script.includes('describe_programs'))
+    await s.fails(ACCESS, added)
+    s.w.failReads(() => false)
+    const { text } = await s.fails(`${ACCESS} ${CONFIRM}`, { ...added, 'access.pg': undefined })
+    assert.match(text, /^Patroni \(\/service\/main\/\) still needs the access that pg would lose/)
+    assertUnharmed(s)
+  })
+
   test('needs its folder before --revoke ends the certificate of its Patroni', slowTest(), async () => {
     const s = await siteAt()
     const { text } = await s.fails(`${ACCESS} --revoke pg`, { 'access.main': scoped('main') })

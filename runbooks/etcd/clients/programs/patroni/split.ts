@@ -3,12 +3,24 @@ import { type Problem, refused } from '../../../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../../../lib/steps/host.ts'
 import { listedFew } from '../../../../../lib/util/text.ts'
 import { inspect } from '../../../cluster/state.ts'
-import { patroniPrefix } from '../../../inventory/cluster.ts'
-import { clientFolders, describeFolders, removedClients } from '../../access.ts'
-import { changedNodes } from '../../nodes/record.ts'
+import { nodeSpecs, patroniPrefix } from '../../../inventory/cluster.ts'
+import { type ClientFolder, clientFolders, describeFolders, removedClients } from '../../access.ts'
+import { isOutdated, readNode } from '../../nodes/delivery.ts'
+import { changedNodes, readRecord } from '../../nodes/record.ts'
 import { memberToSearch } from '../../search.ts'
 import { placeIn } from '../namespace.ts'
 import { canDemote, findPatroni, isClientOf, NAMESPACE } from './search.ts'
+
+/** Whether the folder is missing here, or may be missing on a node of the `former` client. */
+async function isNotDelivered(cluster: Cluster, folder: ClientFolder, former: string) {
+  if (!folder.store.exists(folder.path)) return true
+  const recorded = (await readRecord(cluster)).filter(({ user, isRetired }) => user === former && !isRetired)
+  const shared = nodeSpecs(cluster, folder.access).filter(spec =>
+    recorded.some(one => one.address === spec.address),
+  )
+  const states = await Promise.all(shared.map(async spec => readNode(await cluster.visit(spec), folder)))
+  return states.some(state => state.problem || isOutdated(state))
+}
 
 /**
  * A Patroni that gets its own client still has the credentials of the client for the whole namespace.
@@ -16,18 +28,20 @@ import { canDemote, findPatroni, isClientOf, NAMESPACE } from './search.ts'
  */
 export async function stillNeeded(cluster: Cluster, revoked: string[]): Promise<Problem | undefined> {
   const folders = clientFolders(cluster)
-  const added = folders.filter(({ access, path, store }) => access.scope && !store.exists(path))
-  if (!added[0]) return
-  const directory = dirname(added[0].path)
+  const scoped = folders.filter(({ access }) => access.scope)
+  if (!scoped[0]) return
+  const directory = dirname(scoped[0].path)
   const losingAccess = new Set([
     ...revoked,
     ...removedClients(cluster),
     ...(await changedNodes(cluster)).leaving.map(({ user }) => user),
-    ...folders.flatMap(({ user, access }) => (access.scope ? user : [])),
+    ...scoped.map(({ user }) => user),
   ])
   for (const user of losingAccess) {
     const { namespace, scope } = placeIn(cluster.store.textOf(join(directory, user, NAMESPACE.file)))
-    const successors = added.filter(({ access }) => !scope && access.patroni === namespace)
+    const others = scoped.filter(one => !scope && one.user !== user && one.access.patroni === namespace)
+    const lacking = await Promise.all(others.map(one => isNotDelivered(cluster, one, user)))
+    const successors = others.filter((_, at) => lacking[at])
     if (!successors.length) continue
     const member = await memberToSearch(await inspect(cluster))
     const found = member && (await findPatroni(member))
@@ -39,7 +53,7 @@ export async function stillNeeded(cluster: Cluster, revoked: string[]): Promise<
     const needs = running ? 'still needs' : 'may still need'
     if (waiting.length)
       return refused(`Patroni (${prefixes}) ${needs} the access that ${user} would lose`, {
-        because: `it does not have the folder of ${describeFolders(waiting)} yet, so PostgreSQL would become read-only`,
+        because: `not each of its nodes has the folder of ${describeFolders(waiting)} yet, so PostgreSQL would become read-only`,
         next: [
           revoked.includes(user)
             ? `run this without --revoke first. Revoke ${user} after that run.`
