@@ -130,6 +130,7 @@ test('the titles of its processes show the state of PostgreSQL', async t => {
   const STREAMING = 'main: walreceiver streaming 0/3000148'
 
   assert.equal(await read(['a: checkpointer', 'b: walwriter']), 'a runs\nb leads\n')
+  assert.equal(await read(['my db: walwriter']), 'my?db leads\n')
   for (const title of [STREAMING, 'main: walreceiver'])
     assert.equal(await read([title], { sockets }), 'main streams\n')
   assert.equal(await read([STREAMING]), 'main streams\n', 'in a container, whose sockets ss does not show')

@@ -10,12 +10,12 @@ receives_wal() { # PID
 patroni_databases() { # prints `SCOPE runs` for each PostgreSQL, and also `SCOPE leads` or `SCOPE streams`
   runs_service '/bin/patron[i]$' || return 0
   # shellcheck disable=SC2013 # these paths have no spaces
-  for found in $(grep -lszE '^postgres: [^ ]+: (checkpointer|walwriter|walreceiver)( |$)' /proc/[0-9]*/cmdline); do
+  for found in $(grep -lszE '^postgres: .+: (checkpointer|walwriter|walreceiver)( |$)' /proc/[0-9]*/cmdline); do
     process=${found%/*}
     ! is_of_login "$process" || continue
     title=$(ignore_missing cat "$found" | tr '\0\n' '  ' | sed -E 's/^postgres: //; s/ +$//')
     # The title of a session also has its database and its client.
-    case ${title#* } in
+    case ${title##*: } in
       checkpointer) state=runs ;;
       walwriter) state=leads ;;
       # update_process_title = off leaves out the activity.
@@ -30,6 +30,6 @@ patroni_databases() { # prints `SCOPE runs` for each PostgreSQL, and also `SCOPE
         ;;
       *) continue ;;
     esac
-    printf '%s %s\n' "${title%%: *}" "$state"
+    printf '%s %s\n' "$(printf %s "${title%: *}" | tr ' ' '?')" "$state"
   done
 }
