@@ -48,6 +48,7 @@ export const podOutput = (machine: Machine, script: string): string | undefined 
   if (script.startsWith('describe_programs kube-apiserver'))
     return started ? ['process 900 root root', ...commandIn(started)].join('\nargument ') : ''
   if (script.startsWith('newer_than_process 900')) return ''
+  if (script.startsWith('seconds_since_start 900')) return '86400'
   if (script.includes('readyz_status') && !started) return '000'
   if (script.startsWith('kubernetes_api') && started && configuration)
     return `${JSON.stringify({ metadata: { resourceVersion: '7' }, data: { ClusterConfiguration: configuration } })}\n200`

@@ -47,6 +47,24 @@ describe('The restart of a pod', () => {
     },
   )
 
+  for (const [age, expected] of [
+    ['86400', []],
+    ['15', [ADDRESSES.app1, ADDRESSES.app2]],
+  ] as const)
+    test(
+      `${expected.length ? 'follows' : 'does not follow'} a renewal if /readyz is silent ${age} s after the start`,
+      slowTest(),
+      async () => {
+        const s = await withPods()
+        s.w.forge((_, query, honest) =>
+          query.includes('readyz_status') ? '000' : query.includes('seconds_since_start') ? age : honest,
+        )
+        renew(s)
+        await s.run('05-pki --yes').catch(() => {})
+        assert.deepEqual([restarted(s), hasCertificate(s, 'app1')], [expected, true])
+      },
+    )
+
   test('of the only node is named as an outage in each question', slowTest(), async () => {
     const { 'etcd.version': version, members } = SETTINGS
     const s = newSite({ 'etcd.version': version, members, ...withNodes(ADDRESSES.app1) })

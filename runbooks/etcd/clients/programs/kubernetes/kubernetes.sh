@@ -27,6 +27,12 @@ stop_program() { # NAME SECONDS URL [CERTIFICATE KEY]
   trap - TERM
 }
 
+# The 22nd field of `stat` is the start, in ticks of 10 ms.
+seconds_since_start() { # PID: prints nothing if the process has exited
+  ignore_missing cat "/proc/$1/stat" /proc/self/stat |
+    awk '{ sub(/.*\) /, ""); ticks[NR] = $20 } END { if (NR == 2) print int((ticks[2] - ticks[1]) / 100) }'
+}
+
 starts_within() { # SECONDS NAME
   end=$(($(date +%s) + $1))
   until [ "$(program_pids "$2")" ]; do

@@ -80,6 +80,10 @@ async function withoutApiserver(node: Host, folder: ClientFolder): Promise<Layou
 
 const readyzStatus = (node: Host, readyz: string[]) => node.output(sh`readyz_status ${readyz}`)
 
+/** A process that cannot reach etcd at its start exits within that time. So an older process has served, and may only be slow. */
+const hasStarted = async (node: Host, pid?: string) =>
+  pid !== undefined && Number(await node.output(sh`seconds_since_start ${pid}`)) > POD_START
+
 /** A killed run can have stopped it. */
 async function untilStarted(node: Host) {
   const isMissing = async () =>
@@ -131,7 +135,7 @@ export const layout: LayoutOf = async (node, folder, isResumed) => {
   const used = isCutOff || isStopped ? undefined : paths
   const { pid, unit } = process ?? {}
   // A pod that cannot start may be in the kubelet's back-off. Any new file may be its cure.
-  const cannotStart = pod !== undefined && status === '000'
+  const cannotStart = pod !== undefined && status === '000' && !(await hasStarted(node, pid))
   const patience = (seconds: number) => (pod && seconds ? Math.max(seconds, POD_START) : seconds)
   return {
     user: owner.user,
