@@ -11,6 +11,7 @@ import {
   moveToRevoked,
   removedClients,
 } from '../../etcd/clients/access.ts'
+import { isOutdated, readNode } from '../../etcd/clients/nodes/delivery.ts'
 import { changedNodes, describeNodes, readRecord } from '../../etcd/clients/nodes/record.ts'
 import {
   recordedChange,
@@ -66,11 +67,18 @@ async function retireCertificates(run: Run<'revoke-unlisted'>): Promise<void> {
   }
 }
 
+async function mayLackFolder(node: Host, folder: ClientFolder) {
+  const state = await readNode(node, folder)
+  return state.problem !== undefined || isOutdated(state)
+}
+
 /** Ends the access of all that the inventory no longer lists, and the revoked certificates that wait for no delivery. */
 export async function revokeWithoutPlan(run: Run<'revoke-unlisted' | 'revoke' | 'now'>): Promise<void> {
   const { cluster, members, options } = run
   if (!options.own.has('now'))
-    await stopIf(askPrograms(({ stillNeeded }) => stillNeeded?.(cluster, options.own.list('revoke'))))
+    await stopIf(
+      askPrograms(({ stillNeeded }) => stillNeeded?.(cluster, options.own.list('revoke'), mayLackFolder)),
+    )
   const removed = removedClients(cluster)
   await retireCertificates(run)
   await deleteUsers(run, removed)

@@ -23,7 +23,7 @@ export type Program = {
   /** Why 13-client-access must not set up its clients as they are listed. --clients-updated lifts that. */
   wrongClients?: (cluster: Cluster, member?: Host) => Promise<Problem | undefined>
   /** Why the access that the inventory or --revoke takes away must not end yet. --now lifts that. */
-  stillNeeded?: (cluster: Cluster, revoked: string[]) => Promise<Problem | undefined>
+  stillNeeded?: (cluster: Cluster, revoked: string[], mayLack: MayLackFolder) => Promise<Problem | undefined>
 
   // ---- Its nodes
   layout?: LayoutOf
@@ -78,6 +78,9 @@ export type Program = {
 
 /** The program needs one working endpoint among `entries`. `isEditable`: a delivery changes it, unless the node `keepsEndpoints`. */
 export type EndpointList = { name: string; entries: string[]; separator: string; isEditable: boolean }
+
+/** Whether a node lacks the current files of this folder, or cannot be read. */
+export type MayLackFolder = (node: Host, folder: ClientFolder) => Promise<boolean>
 
 /** What differs from the client's version of the folder. */
 export type FolderChanges = { ca: boolean; certificate: boolean; endpointsIn: (file: string) => boolean }

@@ -5,28 +5,38 @@ import { listedFew } from '../../../../../lib/util/text.ts'
 import { inspect } from '../../../cluster/state.ts'
 import { nodeSpecs, patroniPrefix } from '../../../inventory/cluster.ts'
 import { type ClientFolder, clientFolders, describeFolders, removedClients } from '../../access.ts'
-import { isOutdated, readNode } from '../../nodes/delivery.ts'
 import { changedNodes, readRecord } from '../../nodes/record.ts'
 import { memberToSearch } from '../../search.ts'
 import { placeIn } from '../namespace.ts'
+import type { MayLackFolder } from '../program.ts'
 import { canDemote, findPatroni, isClientOf, NAMESPACE } from './search.ts'
 
 /** Whether the folder is missing here, or may be missing on a node of the `former` client. */
-async function isNotDelivered(cluster: Cluster, folder: ClientFolder, former: string) {
+async function isNotDelivered(
+  cluster: Cluster,
+  folder: ClientFolder,
+  former: string,
+  mayLack: MayLackFolder,
+) {
   if (!folder.store.exists(folder.path)) return true
   const recorded = (await readRecord(cluster)).filter(({ user, isRetired }) => user === former && !isRetired)
   const shared = nodeSpecs(cluster, folder.access).filter(spec =>
     recorded.some(one => one.address === spec.address),
   )
-  const states = await Promise.all(shared.map(async spec => readNode(await cluster.visit(spec), folder)))
-  return states.some(state => state.problem || isOutdated(state))
+  return (await Promise.all(shared.map(async spec => mayLack(await cluster.visit(spec), folder)))).includes(
+    true,
+  )
 }
 
 /**
  * A Patroni that gets its own client still has the credentials of the client for the whole namespace.
  * A run ends access before it sets up a new client, so these two changes need two runs.
  */
-export async function stillNeeded(cluster: Cluster, revoked: string[]): Promise<Problem | undefined> {
+export async function stillNeeded(
+  cluster: Cluster,
+  revoked: string[],
+  mayLack: MayLackFolder,
+): Promise<Problem | undefined> {
   const folders = clientFolders(cluster)
   const scoped = folders.filter(({ access }) => access.scope)
   if (!scoped[0]) return
@@ -40,7 +50,7 @@ export async function stillNeeded(cluster: Cluster, revoked: string[]): Promise<
   for (const user of losingAccess) {
     const { namespace, scope } = placeIn(cluster.store.textOf(join(directory, user, NAMESPACE.file)))
     const others = scoped.filter(one => !scope && one.user !== user && one.access.patroni === namespace)
-    const lacking = await Promise.all(others.map(one => isNotDelivered(cluster, one, user)))
+    const lacking = await Promise.all(others.map(one => isNotDelivered(cluster, one, user, mayLack)))
     const successors = others.filter((_, at) => lacking[at])
     if (!successors.length) continue
     const member = await memberToSearch(await inspect(cluster))
