@@ -47,6 +47,17 @@ export const NODE_SCENARIOS = {
     },
     { 'access.k8s': { kubernetes: true, nodes: ['10.0.0.45'] } },
   ),
+  'a delivery to a static pod that does not answer': async (): Promise<Scenario> => {
+    const addOne = ({ w }: Site) => {
+      const m = w.machines.get('10.0.0.45:22') as PodMachine
+      addApiserver(m, [])
+      addPod(m)
+    }
+    const scenario = on(`${ACCESS} --dry-run`, addOne, {
+      'access.k8s': { kubernetes: true, nodes: ['10.0.0.45'] },
+    })
+    return { ...(await scenario()), answers: { readyz_status: '000' } }
+  },
   'a delivery to a node without Kubernetes': on(ACCESS, () => {}, {
     'access.k8s': { kubernetes: true, nodes: ['10.0.0.45'] },
   }),
