@@ -34,18 +34,19 @@ export const resultReader = (nonce: string) => {
   let size = 0
   /** The incomplete last line. */
   let part = ''
-  const endOfOutput = Buffer.from(`\n@${nonce} stderr\n`)
+  /** It does not start with a newline, so a whole line of a watch is never held. */
+  const endOfOutput = Buffer.from(`@${nonce}\n@${nonce} stderr\n`)
   /** Set during binary output: the last bytes, if `endOfOutput` can start in them. */
   let held: Buffer | undefined
 
   /** Reads up to the end of the binary output, and returns the rest. */
   const readBinary = (bytes: Buffer, found: Incoming[]): Buffer | undefined => {
     const end = bytes.indexOf(endOfOutput)
-    const newline = end < 0 ? bytes.indexOf('\n', -endOfOutput.length) : end
-    const length = newline < 0 ? bytes.length : newline
+    let length = end < 0 ? Math.max(0, bytes.length - endOfOutput.length) : end
+    while (end < 0 && endOfOutput.indexOf(bytes.subarray(length)) !== 0) length++
     found.push({ bytes: bytes.subarray(0, length) })
     held = end < 0 ? bytes.subarray(length) : undefined
-    return end < 0 ? undefined : bytes.subarray(end)
+    return end < 0 ? undefined : bytes.subarray(end + endOfOutput.indexOf('\n'))
   }
 
   /** Reads up to the end of the line, and returns the rest. */

@@ -7,6 +7,7 @@
 #   append PATH LENGTH         append the bytes that follow to a file; remove the file if that fails
 #   run DEADLINE LENGTH        run the bytes that follow as a script; answer: its stdout, "@NONCE stderr", its stderr,
 #                              "@NONCE RC BEGAN ENDED" (seconds of /proc/uptime)
+#   stream DEADLINE LENGTH     like run, but its stdout is binary: it comes between "@NONCE binary" and "@NONCE"
 #   start JOB DEADLINE         run the script JOB/run in the background, with JOB as its session's directory; no answer,
 #                              but the files JOB.out, JOB.err and, at its end, JOB.code
 #   lock RECORD                lock the machine until this shell exits; the record describes the holder
@@ -124,11 +125,13 @@ hold() { # RECORD
   printf '%s\n' "$1" 1<>"$ROOT/holder"
 }
 
-perform() { # DEADLINE
+perform() { # DEADLINE run|stream
+  [ "$2" = run ] || printf '\n@%s binary\n' "$NONCE"
   read -r began _ </proc/uptime
   timeout -k 5 "$1" sh "$SESSION/run" 2>"$SESSION/err"
   code=$?
   read -r ended _ </proc/uptime
+  [ "$2" = run ] || printf '@%s' "$NONCE"
   printf '\n@%s stderr\n' "$NONCE"
   if [ -s "$SESSION/err" ]; then
     head -c -65536 "$SESSION/err" | head -c 8192 # a crash prints its cause first
@@ -158,6 +161,7 @@ alive() {
 leave() {
   trap '' HUP
   [ -z "$job$background" ] || [ -z "$record" ] || hold "gone $record"
+  true 2>/dev/null >"$SESSION/leaving" # for a script that would run for ever
   for directory in "$SESSION"/job*/; do true 2>/dev/null >"$directory/gone"; done # see pause in wait.sh
   for begun in $background; do wait "$begun"; done
   ended
@@ -174,9 +178,9 @@ serve() {
     case $1 in
       put) take "$2" "$3" || exit 1 ;;
       append) append "$2" "$3" || exit 1 ;;
-      run)
+      run | stream)
         take run "$3" || exit 1
-        perform "$2" </dev/null &
+        perform "$2" "$1" </dev/null &
         job=$!
         ;;
       start)

@@ -78,7 +78,7 @@ test('binary output is passed on unchanged, in any chunking', async () => {
   await fc.assert(
     fc.property(piece, content, fc.array(fc.nat(), { maxLength: 30 }), (other, parts, cuts) => {
       const own = { ...other, stdout: '' }
-      const [before, after] = [`${wire(other)}\n@${NONCE} binary\n`, wire(own) + wire(other)]
+      const [before, after] = [`${wire(other)}\n@${NONCE} binary\n`, `@${NONCE}${wire(own)}${wire(other)}`]
       const found = feed(Buffer.concat([Buffer.from(before), ...parts, Buffer.from(after)]), cuts)
       assert.deepEqual(
         Buffer.concat(found.flatMap(item => ('bytes' in item ? [item.bytes] : []))),
@@ -90,6 +90,12 @@ test('binary output is passed on unchanged, in any chunking', async () => {
       )
     }),
   )
+})
+
+test('a whole line of binary output does not wait for more output', () => {
+  const read = resultReader(NONCE)
+  read(Buffer.from(`\n@${NONCE} binary\n`))
+  assert.deepEqual(read(Buffer.from('PUT\n/a@b\n1\n')), [{ bytes: Buffer.from('PUT\n/a@b\n1\n') }])
 })
 
 test('a login banner is dropped', () => {
