@@ -21,6 +21,24 @@ export const fixPreferLocal = words => {
   return isScript(first) ? words.with(first - 1, '--prefer-local=true') : words
 }
 
+const isEtcdctl = word => resolve(runbookFile(word) ?? word) === `${ROOT}runbooks/etcdctl.ts`
+
+/** The position of the command `etcdctl`, or -1. The runbooks' options stand before it, and all later words are its own. */
+export const etcdctlPosition = words => {
+  const isValue = at => /^--(hosts|cluster|limit|sudo-password-fd)$/.test(words[at - 1])
+  const at = words.findIndex((word, at) => !isOption(word) && !isValue(at))
+  return at >= 0 && isEtcdctl(words[at]) ? at : -1
+}
+
+/** `help`, `help RUNBOOK` and `version` stand for their options, unless a script has that name. */
+export const withoutAliases = words => {
+  const [first, ...rest] = words
+  if (!['help', 'version'].includes(first) || scriptOf(first)) return words
+  if (first === 'version' || !rest.length || isEtcdctl(rest[0])) return [`--${first}`, ...rest]
+  // Another script may ignore --help, and run.
+  return isRunbook(rest[0]) ? [...rest, '--help'] : ['--help']
+}
+
 /** A runbook that this misses refuses the options itself, once zx starts it. */
 const isRunbook = word => {
   const file = runbookFile(word) ?? word

@@ -1,5 +1,5 @@
 // Finds the script that a word of the command line means.
-import { readdirSync, statSync } from 'node:fs'
+import { globSync, statSync } from 'node:fs'
 import { basename } from 'node:path'
 import { ROOT } from './locations.js'
 
@@ -13,18 +13,29 @@ export const isFile = path => {
 
 const isName = word => /^\w[\w-]*$/.test(word)
 
-/** The file of a runbook, for `status` or `runbooks/status.ts`. A name prefers the numbered runbooks, and a path your own. */
+/** Of several, the highest number wins: your own runbooks come after those of this repository. */
+const withNumber = (folder, name) => {
+  const files = globSync(`[0-9]*-${name}.ts`, { cwd: folder })
+  const file = files.sort().findLast(one => one.replace(/^\d+-/, '') === `${name}.ts`)
+  return file && `${folder}/${file}`
+}
+
+/**
+ * The file of a runbook, for `backup`, `08-backup` or `runbooks/08-backup.ts`.
+ * Your own runbook wins, except over `all`, `init`, `status` and a name with its number.
+ */
 export const runbookFile = word => {
-  if (isName(word)) return [`${ROOT}runbooks/${word}.ts`, `runbooks/${word}.ts`].find(isFile)
+  if (isName(word))
+    return [
+      /^(\d|(all|init|status)$)/.test(word) && `${ROOT}runbooks/${word}.ts`,
+      ...['runbooks', `${ROOT}runbooks`].flatMap(folder => [`${folder}/${word}.ts`, withNumber(folder, word)]),
+    ].find(file => file && isFile(file))
   // Printed commands name runbooks/NAME.ts, and must work in any directory.
   if (/^runbooks\/[\w-]+\.ts$/.test(word)) return [word, ROOT + word].find(isFile)
 }
 
-/** zx starts a file without an extension. But `backup` means 08-backup, and not a file that happens to have that name. */
-const meansRunbook = word =>
-  isName(word) &&
-  (basename(process.argv[1]) === 'etcd-runbooks' ||
-    readdirSync(`${ROOT}runbooks`).some(file => file.replace(/^\d+-/, '') === `${word}.ts`))
+/** zx starts a file without an extension. But after etcd-runbooks, a name always means a runbook. */
+const meansRunbook = word => isName(word) && basename(process.argv[1]) === 'etcd-runbooks'
 
 /** The script for zx, which can also be standard input or a URL. Undefined if it does not exist. */
 export const scriptOf = word =>

@@ -23,17 +23,20 @@ for (const [name, version] of Object.entries(dependencies)) {
     stop(`The npm package ${name} ${version} is not installed.\nRun this in ${PROJECT}:\nnpm ci`)
 }
 
-const { fixPreferLocal, hasOnlyZxOptions, misplacedOptions } = await import('./options.js')
+const { etcdctlPosition, fixPreferLocal, hasOnlyZxOptions, misplacedOptions, withoutAliases } = await import('./options.js')
 const { isFile, scriptOf } = await import('./scripts.js')
 const { keepBytecode, registerBundle } = await import('./typescript.js')
 
-const words = process.argv.slice(2)
+const typed = withoutAliases(process.argv.slice(2))
+const etcdctlAt = etcdctlPosition(typed)
+/** The words for zx. */
+const words = etcdctlAt < 0 ? typed : [typed[etcdctlAt]]
 const first = words[0] && scriptOf(words[0])
 if (first?.endsWith('.ts') && isFile(first)) keepBytecode(first)
 // zx reads the arguments during its import.
 process.argv.splice(2, Infinity, ...fixPreferLocal(words))
 const { argv, main } = await import('zx/cli')
-process.argv.splice(2, Infinity, ...words)
+process.argv.splice(2, Infinity, ...typed)
 
 if (argv.version && !argv.help && words.length === 1) {
   console.log(`etcd-runbooks ${packageIn(root).version}`)
@@ -69,7 +72,7 @@ try {
       argv.eval ||= (await (await import('zx')).stdin()).trim()
     if (argv.version || (!argv.repl && !argv.eval && !found))
       runInstead('list-runbooks', given && !argv.version ? given : words.join(' '))
-    else if (found && !argv.eval) argv._[0] = process.argv[process.argv.indexOf(given, 2)] = found
+    else if (found && !argv.eval) argv._[0] = process.argv[process.argv.indexOf(given, 2 + Math.max(0, etcdctlAt))] = found
   }
   const [script] = argv._
   // zx would replace the runbooks with whatever the registry has under their name.

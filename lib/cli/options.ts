@@ -65,11 +65,13 @@ export type OptionSpec<Declared extends string = string> = {
   needsEveryHost?: boolean
   /** It changes no host. It also runs with unreachable hosts, and writes no report. */
   readOnly?: boolean
+  /** The name of a program. It gets all words after the script, and owns standard output. So options stand before the script. */
+  wraps?: string
 }
 
 /** The common options that a runbook refuses, each with the reason. */
 export const unsupportedOptions = (runbook: OptionSpec): Partial<Record<Common, string>> => {
-  const { extraCommonOptions = [], onlyCommonOptions, readOnly, needsEveryHost } = runbook
+  const { extraCommonOptions = [], onlyCommonOptions, readOnly, needsEveryHost, wraps } = runbook
   if (onlyCommonOptions) {
     const taken = [...onlyCommonOptions, 'help', 'version']
     const others = Object.keys(COMMON)
@@ -77,7 +79,7 @@ export const unsupportedOptions = (runbook: OptionSpec): Partial<Record<Common, 
       .filter(name => !taken.includes(name))
     return Object.fromEntries(others.map(name => [name, 'it changes only this machine']))
   }
-  const changesNothing = 'it changes no host'
+  const changesNothing = wraps ? `it only runs ${wraps}` : 'it changes no host'
   const reasons: Partial<Record<Common, string>> = {
     'allow-downtime': 'it has no rolling restart of members',
     'confirm-cluster': 'it never asks for the cluster name',
@@ -90,6 +92,10 @@ export const unsupportedOptions = (runbook: OptionSpec): Partial<Record<Common, 
       adopt: changesNothing,
     }),
     ...(needsEveryHost && { limit: 'it needs every host' }),
+    ...(wraps &&
+      Object.fromEntries(
+        ['json', 'quiet', 'verbose', 'timings'].map(name => [name, `it prints only the output of ${wraps}`]),
+      )),
   }
   for (const option of extraCommonOptions) delete reasons[option]
   return reasons
@@ -213,8 +219,8 @@ const unknownWord = (word: string, runbook: OptionSpec) => {
   })
 }
 
-/** Parses the command-line arguments. @throws Problem exit 2, with the most similar valid option */
-export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
+/** Parses the command-line arguments. `passedOn` is for the program that the runbook `wraps`. @throws Problem exit 2, with the most similar valid option */
+export const parseOptions = (words: string[], runbook: OptionSpec = {}, passedOn: string[] = []) => {
   /** The form of each value. A flag has none. */
   const forms = new Map(
     Object.keys({ ...runbook.options, ...COMMON }).map(option => [nameOf(option), option.split(' ')[1]]),
@@ -275,6 +281,7 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
     adopt: flag('adopt'),
     sudoPasswordFd: descriptor('sudo-password-fd'),
     pkiPassphraseFd: descriptor('pki-passphrase-fd'),
+    words: passedOn,
     own: ownOptions(Object.keys(runbook.options ?? {}).map(nameOf), parsed),
   }
 }

@@ -60,4 +60,7 @@ export const locatePages = (text: string): string =>
 
 /** Makes the commands and the pages of --help work in the operator's shell and directory. */
 export const locateHelp = (text: string): string =>
-  locatePages(text).replace(/(?<= )zx runbooks\/([\w-]+)\.ts/g, (_, name) => commandLine(launcher(name)))
+  locatePages(text).replace(/(?<= )zx ((?:\S{1,40} ){0,4}?)runbooks\/([\w-]+)\.ts/g, (_, options, name) => {
+    const words = launcher(name)
+    return `${commandLine(words.slice(0, -1))} ${options}${commandLine(words.slice(-1))}`
+  })

@@ -29,13 +29,13 @@ const groupedLines = (options: Option[], own = {}): string[] =>
     return wrapAfter(head, line.replace(/-\w, |(?<=\w) \w\S*/g, ''), SCREEN.columns)
   })
 
-/** The text of `--help`. It describes as many options as fit on one screen, and names the other options by group. */
+/** The text of `--help`. It describes all own options, and as many common options as fit on one screen. It names the others by group. */
 export const help = (runbook: Runbook): string => {
-  const { name, summary, examples, exitCodes = EXIT_CODES } = runbook
+  const { name, summary, examples, wraps, exitCodes = EXIT_CODES } = runbook
   const options = optionsOf(runbook)
   const page = `docs/runbooks/${name}.md`
   const lines = (described: number, exampleCount = 3) => [
-    `Usage: zx runbooks/${name}.ts [options]`,
+    `Usage: zx ${wraps ? `[options] runbooks/${name}.ts ARGUMENTS…` : `runbooks/${name}.ts [options]`}`,
     `${summary}.`,
     ...(examples.length ? ['', 'Examples:'] : []),
     ...examples
@@ -53,7 +53,6 @@ export const help = (runbook: Runbook): string => {
   const own = Object.keys(runbook.options ?? {}).length
   let described = options.length
   while (described > own && lines(described).length > SCREEN.rows) described--
-  while (lines(described, 2).length > SCREEN.rows) described--
   return lines(described, lines(described).length > SCREEN.rows ? 2 : 3).join('\n')
 }
 

@@ -34,22 +34,23 @@ const shareProcess = (runbook: Runbook, words: string[], options: Options) => {
   })
 }
 
-/** Runs a runbook with these command-line arguments. Returns the exit code. */
-export const main = async (runbook: Runbook | LocalRunbook, words: string[]): Promise<ExitCode> => {
+/** Runs a runbook with the command-line arguments after its name. Returns the exit code. */
+export const main = async (runbook: Runbook | LocalRunbook, later: string[]): Promise<ExitCode> => {
   // `… | head` closes the pipe. That must not end a rolling restart.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
   // An unexpected error must name its line in the runbook.
   Error.stackTraceLimit = 50
   const [all, at] = [process.argv.slice(2), scriptPosition()]
-  if (at > 0) return printEarly(optionsBeforeScript(all, at), all)
-  const info = infoOption(words)
+  if (at > 0 && !runbook.wraps) return printEarly(optionsBeforeScript(all, at), all)
+  const [words, passedOn] = runbook.wraps ? [all.slice(0, at), later] : [later, []]
+  const info = runbook.wraps && !passedOn.length ? 'help' : infoOption(words)
   if (info) {
     console.log(info === 'help' ? locateHelp(help(runbook)) : version())
     return EXIT.done
   }
   let options: Options<string> | undefined
   try {
-    options = parseOptions(words, runbook)
+    options = parseOptions(words, runbook, passedOn)
     refuseOptionsOfNpm(runbook, options)
     if ('runLocally' in runbook) return await runbook.runLocally(options, words)
     if (runbook.ownFile) shareProcess(runbook, words, options)

@@ -8,12 +8,18 @@ import { main } from '../../../../runbooks/etcd/launcher/main.ts'
 import status from '../../../../runbooks/status.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
 
-test('--help of every runbook has all its parts on 24 lines of 80 columns', async () => {
+test('--help of every runbook explains each own option, and has all its parts in 80 columns', async () => {
   for (const book of await runbooks()) {
     const text = help(book)
-    assert.ok(text.split('\n').length <= 24, text)
+    const own = Object.entries(book.options ?? {})
+    for (const [option, about] of own)
+      assert.ok(text.replace(/\s+/g, ' ').includes(`--${option} ${about}`), option)
+    assert.ok(text.split('\n').length <= Math.max(24, 17 + 2 * own.length), text)
     assert.doesNotMatch(text, /.{81}/)
-    assert.match(text, /^Usage: zx .+\n[A-Z].+\.\n\nExamples:\n( {2}.+\n){2,}\nOptions:\n(.+\n)+\nExit: 0 /)
+    assert.match(
+      text,
+      /^Usage: zx .+\n[A-Z].+\.\n\nExamples:\n( {2}.+\n){2,}\nOptions:\n(.+\n)+\nExit: (0|etcdctl's) /,
+    )
     assert.ok(text.endsWith(`docs/runbooks/${book.name}.md`), text)
   }
 })
@@ -46,9 +52,13 @@ test('--help and the docs page name exactly the options that a runbook takes', a
 test('every example has valid options', async () => {
   for (const book of await runbooks())
     for (const example of book.examples.filter(example => example.startsWith('zx '))) {
-      const [, script, ...words] = example.replace(/ +[#|] .*/, '').split(' ')
-      assert.equal(script, `runbooks/${book.name}.ts`)
-      assert.doesNotThrow(() => parseOptions(words, book), example)
+      const words = example
+        .replace(/ +[#|] .*/, '')
+        .split(' ')
+        .slice(1)
+      const at = book.wraps ? words.indexOf(`runbooks/${book.name}.ts`) : 0
+      assert.equal(words[at], `runbooks/${book.name}.ts`)
+      assert.doesNotThrow(() => parseOptions(book.wraps ? words.slice(0, at) : words.slice(1), book), example)
     }
 })
 

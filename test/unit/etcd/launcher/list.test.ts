@@ -35,11 +35,11 @@ test('the list also fits 80 columns with a longer command than zx', () => {
 })
 
 test('zx --version prints the version of the runbooks', () => {
-  assert.equal(zx(['--version']).stdout, `${version()}\n`)
+  for (const word of ['--version', 'version']) assert.equal(zx([word]).stdout, `${version()}\n`)
 })
 
 test('a script that does not exist is exit 2 with the one that was meant, and the list', () => {
-  for (const wrong of ['runbooks/04-clustr.ts', 'cluster']) {
+  for (const wrong of ['runbooks/04-clustr.ts', 'clustr']) {
     const { status, stderr } = zx([wrong, '--yes'])
     assert.equal(status, 2)
     const [first, meant, , ...rest] = stderr.split('\n')
@@ -71,13 +71,20 @@ test('a name starts its runbook, and never a file or a directory with that name'
   for (const name of ['status', 'backup', 'deploy'])
     writeFileSync(join(here, name), 'console.log("the file")')
   for (const name of ['04-cluster', 'runbooks']) mkdirSync(join(here, name))
-  for (const name of ['status', 'mine'])
+  for (const name of ['status', 'mine', 'logs', 'etcdctl', 'restore', 'version', '50-upgrade'])
     writeFileSync(join(here, `runbooks/${name}.ts`), 'console.log("mine")')
   for (const [line, expected] of [
     ['etcd-runbooks status --help', /^Usage: \S+\/bin\/etcd-runbooks status /],
     ['zx.js 04-cluster --help', /^Usage: \S+ runbooks\/04-cluster\.ts /],
     ['etcd-runbooks mine', /^mine\n$/],
-    ['zx backup', /^There is no script backup .*\n.*08-backup\.ts\n/],
+    ['zx backup --help', /^Usage: \S+ runbooks\/08-backup\.ts /],
+    ['etcd-runbooks help diagnose', /^Usage: \S+ 21-diagnose /],
+    ['etcd-runbooks help', /etcd-runbooks all\s+Set up/],
+    ['etcd-runbooks help mine', /etcd-runbooks all\s+Set up/],
+    ...['logs', 'etcdctl', 'restore', 'version', 'upgrade'].map(
+      name => [`etcd-runbooks ${name}`, /^mine\n$/] as const,
+    ),
+    ['etcd-runbooks 10-upgrade --help', /^Usage: \S+ 10-upgrade /],
     ['etcd-runbooks deploy', /^There is no script deploy .*write \.\/deploy\n/s],
     ['zx deploy', /^the file\n$/],
   ] as const) {

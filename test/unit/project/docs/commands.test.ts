@@ -14,6 +14,7 @@ const END = /[`|;&#·)\n]|\d?[<>]| {2}/
 /** The commands in a text that the option parser rejects, each with the reason. */
 const rejectedIn = (text: string): string[] =>
   [...text.matchAll(COMMAND)].flatMap(({ 0: start, 1: name = '', index }) => {
+    if (byName.get(name)?.wraps) return []
     const [options = ''] = text
       .slice(index + start.length)
       .replace(/ *\\\n */g, ' ')
