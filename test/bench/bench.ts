@@ -9,6 +9,7 @@ import { closeMasters } from './control-masters.ts'
 import { ensureController } from './debian.ts'
 import { HELP, optionsOf, type PartName } from './options.ts'
 import { delivery } from './parts/delivery.ts'
+import { diagnosis } from './parts/diagnosis.ts'
 import { fresh } from './parts/fresh.ts'
 import { large } from './parts/large.ts'
 import { manyKeys } from './parts/many-keys.ts'
@@ -37,6 +38,7 @@ const MEASURES: Record<PartName, Part> = {
   delivery,
   large,
   scheduled,
+  diagnosis,
   keys: manyKeys,
 }
 

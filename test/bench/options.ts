@@ -13,6 +13,7 @@ export const PARTS = [
   'delivery',
   'large',
   'scheduled',
+  'diagnosis',
   'keys',
 ] as const
 export type PartName = (typeof PARTS)[number]
@@ -29,8 +30,8 @@ npm run bench -- --sizes 0.5,2      set the database sizes of the part large, in
 KEEP_LAB=1 npm run bench -- …       keep the labs for debugging
 
 Creates temporary labs, and installs Ansible and Mitogen from Debian on this machine. Use an idle machine.
-The parts large, scheduled and keys need about 20 GB of memory and 40 GB of disk space.
-The part scheduled uses the largest size. A missed target does not fail the run.`
+The parts large, scheduled, diagnosis and keys need about 20 GB of memory and 40 GB of disk space.
+The parts scheduled and diagnosis use the largest size. A missed target does not fail the run.`
 
 /** Parses the command line. @throws Problem exit 2 */
 export const optionsOf = (args: readonly string[]) => {

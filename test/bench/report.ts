@@ -67,7 +67,7 @@ const times = (results: Results, part: PartName): string => {
   const measured = results.measured[part]
   if (!runs.length || !measured) return 'Not measured yet.'
   const when = `Measured on ${measured.at.slice(0, 10)} at ${measured.commit} on ${measured.cores} cores${measured.quick ? ', in a quick run' : ''}.`
-  if (['large', 'scheduled', 'keys'].includes(part)) return `${largeTable(runs)}\n\n${when}`
+  if (['large', 'scheduled', 'diagnosis', 'keys'].includes(part)) return `${largeTable(runs)}\n\n${when}`
   if (part === 'size') return `${sizeTable(runs)}\n\n${when}`
   return `${timesTable(runs)}\n\n${when}${part === 'startup' ? '' : ' The database was almost empty.'}`
 }
@@ -101,6 +101,7 @@ const MADE: Record<string, (results: Results) => string> = {
   rolls: results => times(results, 'rolls'),
   large: results => `${pictures(results, 'large')}${times(results, 'large')}`,
   scheduled: results => times(results, 'scheduled'),
+  diagnosis: results => times(results, 'diagnosis'),
   keys: results => times(results, 'keys'),
   rtt: results => `${pictures(results, 'rtt')}${times(results, 'rtt')}`,
   scale: results => `${pictures(results, 'scale')}${times(results, 'scale')}`,

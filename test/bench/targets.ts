@@ -140,6 +140,12 @@ export const MEASUREMENTS: Target[] = [
   { ratio: 'fresh_vs_careful', means: 'new cluster: times faster than careful Ansible' },
   { ratio: 'fresh_vs_floor', means: 'new cluster: times slower than plain sh without checks' },
   {
+    ratio: 'diagnose_gap_ms',
+    means: '21-diagnose: longest gap for a client, median run',
+    unit: 'ms',
+    database: LARGE,
+  },
+  {
     ratio: 'large_restart_gap_ms',
     means: 'plain restart of one member, cold page cache: longest gap for a client, worst run',
     unit: 'ms',

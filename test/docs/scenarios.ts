@@ -186,6 +186,10 @@ export const ROWS: Row[] = [
       'Several Patroni clusters share one namespace, each with [its own client](../../docs/patroni.md#give-each-database-its-own-client)',
       '13-client-access',
     ],
+    18: [
+      'One command names why etcd is slow: the disk, the CPU, a link, or the client that causes the load',
+      '21-diagnose, status',
+    ],
   }),
 ]
 

@@ -44,14 +44,22 @@ deleted_database() { # PID: prints the path of the open file, if the process has
 }
 
 # If the inventory has a new metrics port, etcd still listens on the port in its settings.
-member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader. Prints `timeout` for slow metrics, and nothing for a closed port
-  page=$(metrics "$1" "$STATUS") || case $? in
+own_metrics() { # METRICS_PORT SED_SCRIPT: returns 2 if ss fails, 124 for slow metrics, and 1 for a closed port
+  metrics "$@" || case $? in
     2) return 2 ;;
-    124) page=timeout ;;
+    124) return 124 ;;
     *)
       port=$(loaded_settings | sed -nE 's/.*listen[-_]metrics[-_]urls[=: "]+[^ ]*:([0-9]+).*/\1/Ip' | tail -n 1)
-      [ "$port" ] && page=$(metrics "$port" "$STATUS") || return 0
+      [ "$port" ] && metrics "$port" "$2" || return 1
       ;;
+  esac
+}
+
+member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader. Prints `timeout` for slow metrics, and nothing for a closed port
+  page=$(own_metrics "$1" "$STATUS") || case $? in
+    2) return 2 ;;
+    124) page=timeout ;;
+    *) return 0 ;;
   esac
   printf '%s\n' "$page"
   [ "$page" = timeout ] || ! deleted_database "$(systemctl show -p MainPID --value etcd.service)" >/dev/null || echo 'databaseDeleted 1'

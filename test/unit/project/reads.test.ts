@@ -16,7 +16,7 @@ const functions = functionsOf(
 const READERS = [
   /:|\[|break|cd|command -v|continue|echo|exit|false|printf|read|return|set|shift|test|true|unset|wait/,
   /base64|cat|cut|df|dirname|du|fold|grep|head|ls|md5sum|od|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
-  /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -(un?|gn)|ss -H[elntp]+|sshd -[tT]|systemd-detect-virt/,
+  /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -(un?|gn)|ss -H[Eeilntp]+|sshd -[tT]|systemd-detect-virt/,
   /awk(?!.*(system\(|print[^}\n]*[>|]))/,
   /find(?!.* -(delete|exec|fprint|ok))/,
   /sed(?!.* (-\w*i|--in-place))/,
@@ -47,7 +47,7 @@ const WRAPPERS: Record<string, number> = {
 /** These pass their arguments to etcdctl. So does `"$@" WORDS`. */
 const ETCDCTL = /^(etcdctl(_at|_over|_with)?|scratch_etcdctl|\$@)$/
 const ETCDCTL_READ =
-  /^(get|alarm list|lease timetolive|auth status|endpoint (status|health|hashkv)|member list|(user|role|\$kind) (list|get))( |$)/
+  /^(get|watch|alarm list|lease timetolive|auth status|endpoint (status|health|hashkv)|member list|(user|role|\$kind) (list|get))( |$)/
 
 /** The session's directory goes away with the run. */
 const HARMLESS_TARGET = /^(\/dev\/null$|\/dev\/tcp\/|\$SESSION\/)/
@@ -61,6 +61,7 @@ const EXCEPTIONS = [
   /^lsinitramfs /, // removes its temporary file
   /^page_sizes /, // its transaction has one get
   /^mv -f \$SESSION\/users-record \$USERS_RECORD$/, // a cache in /run: see docs/decisions/027
+  /^etcdctl_for_operator /, // the operator's own command
   /^run_probes /, // reads units, and runs the `check` of the inventory
   /^haproxy_command \S+ show /,
   /^kubernetes_api \$VALUE$/, // without options for curl, it sends a GET

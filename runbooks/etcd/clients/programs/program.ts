@@ -27,6 +27,8 @@ export type Program = {
 
   // ---- Its nodes
   layout?: LayoutOf
+  /** The name of its process, as ss prints it. */
+  process?: string
   /** It connects to one member at a time. So its connections do not show its endpoints. */
   hasOneConnection?: true
   /** All lists of endpoints that it needs on this node. Empty if it is not found there. */

@@ -63,6 +63,19 @@ const EVENTS: Record<Event['event'], Event[]> = {
     { event: 'table', columns: ['text', 'more', 'host'], rows: [[LONG, LONG, 'etcd1']] },
   ],
   status: [status],
+  diagnosis: [
+    {
+      ...{
+        event: 'diagnosis',
+        summary: LONG,
+        obstacles: [],
+        causes: [{ level: 'fail', kind: '', message, next }],
+      },
+      tables: [{ columns: ['host', 'text'], rows: [['etcd1', LONG]] }],
+    },
+  ],
+  // A line of a log is never wrapped.
+  log: [],
   error: [
     { event: 'error', exit: 1, message, details },
     { event: 'error', exit: 1, message, details: { ...details, next: LONG } },

@@ -34,6 +34,9 @@ import { hasConnections } from '../../../../runbooks/tasks/04-cluster/authentica
 import { incompatibleSetting, passwordsAtRisk, v2Keys } from '../../../../runbooks/tasks/10-upgrade/checks.ts'
 import { detectClients } from '../../../../runbooks/tasks/13-client-access/lockout.ts'
 import { namesLostInAdoption } from '../../../../runbooks/tasks/17-adopt/checks.ts'
+import { readOwners } from '../../../../runbooks/tasks/21-diagnose/owners.ts'
+import { readPrefixes } from '../../../../runbooks/tasks/21-diagnose/prefixes.ts'
+import { watchMachine } from '../../../../runbooks/tasks/21-diagnose/sample.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
 import { pick } from './samples.ts'
 
@@ -43,6 +46,8 @@ export const RARE_ANSWERS = {
   'etcd1 text /var/lib/etcd-runbooks/clients': '{"clients":["patroni","app.service"]}',
   'unit app.service': { ActiveState: 'active', MainPID: '9' },
   connected_programs: 'patroni',
+  socket_owners: '10.0.0.11:40000 billing.service billing',
+  written_keys: `100 ${btoa('/billing/a')}`,
   'etcd1 text /var/lib/etcd-runbooks/databases': '{"scopes":["main"]}',
   patroni_databases: 'main runs',
   ...pick('look_up_srv', 'resolve_names', 'users_and_roles', 'refused_requests'),
@@ -102,6 +107,14 @@ export const RARE_CHECKS = (member: Member, run: Run, [balancer] = run.loadBalan
     members: ['3.4.45', '3.5.33'].map(version => withOldVersion(member, version)),
   }),
   hasConnections(member),
+  watchMachine(member, 1),
+  readOwners(member.cluster, [member], []),
+  readPrefixes({
+    host: member,
+    seconds: 1,
+    revision: 9,
+    perSecond: { revision: 1, changedKeys: 1, putBytes: 1 },
+  } as never),
   detectClients(member),
   lockedOutWatcher({ ...member.cluster, access: { pg: { ...GATEWAY_CLIENT.crm, patroni: '/service/' } } }),
   allProblems(brokenClients(member.cluster)),

@@ -45,6 +45,7 @@ export const kubernetes: Program = {
   restartOutage,
   askToEdit: askToEditManifests,
   afterDelivery: updateConfigMap,
+  process: 'kube-apiserver',
   alwaysConnected: 'kube-apiserver',
   find: async member => {
     const { prefixes } = await findPrefixes(member, kubernetesPrefixes)

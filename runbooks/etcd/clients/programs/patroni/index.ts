@@ -44,6 +44,7 @@ export const patroni: Program = {
   stillNeeded,
   layout,
   afterDelivery: (_, nodes) => unusableVipManager(nodes),
+  process: 'patroni',
   hasOneConnection: true,
   missedNodes,
   stopRisk: (state, { allowDowntime, ...stop }) => demotionRisk(state, allowDowntime, stop),
