@@ -142,7 +142,7 @@ groups:
       - alert: EtcdSlowDisk
         expr: >-
           histogram_quantile(0.99, sum by (instance, le)
-          (rate(etcd_disk_wal_fsync_duration_seconds_bucket{cluster="{{ cluster }}"}[5m]))) > 0.5
+          (rate(etcd_disk_wal_fsync_duration_seconds_bucket{cluster="{{ cluster }}"}[5m]))) > 0.1
         for: 10m
         labels: { severity: warning, cluster: '{{ cluster }}' }
         annotations:
@@ -150,7 +150,7 @@ groups:
           description: >-
             Slow disk syncs delay every write and cause leader elections.
             Stop other work on that disk, or give etcd its own SSD.
-            Check the members: npx zx runbooks/status.ts {{ clusterOptions }}
+            Find the cause: npx zx runbooks/21-diagnose.ts {{ clusterOptions }}
 
       - alert: EtcdOpenFiles
         expr: process_open_fds{job="etcd", cluster="{{ cluster }}"} / process_max_fds > 0.75
@@ -170,4 +170,4 @@ groups:
           summary: etcd {{ cluster }} has changed its leader {{ $value | printf "%.0f" }} times in 15 minutes
           description: >-
             Clients wait during each election. The usual causes are slow disks, high load and network problems.
-            Check the disks and the peer connections: npx zx runbooks/status.ts {{ clusterOptions }}
+            Find the cause: npx zx runbooks/21-diagnose.ts {{ clusterOptions }}

@@ -225,6 +225,24 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
     20,
     ['EtcdSlowDisk'],
   ],
+  ...(
+    [
+      ['each fsync takes 200 ms', '0x60', ['EtcdSlowDisk']],
+      ['each fsync takes 50 ms', '0+100x60', []],
+    ] as [string, string, string[]][]
+  ).map(([name, faster, alerts]): (typeof CASES)[number] => {
+    const bucket = (le: string) =>
+      `etcd_disk_wal_fsync_duration_seconds_bucket{cluster="demo", instance="etcd1", le="${le}"}`
+    const [all, none] = ['0+100x60', '0x60']
+    const buckets = Object.entries({
+      '0.032': none,
+      '0.064': faster,
+      '0.128': faster,
+      '0.256': all,
+      '+Inf': all,
+    })
+    return [name, Object.fromEntries(buckets.map(([le, values]) => [bucket(le), values])), 20, alerts]
+  }),
   [
     'a client leaks connections',
     { [on('process_open_fds', 2)]: '50000x60', [on('process_max_fds', 2)]: '65536x60' },
