@@ -50,7 +50,9 @@ etcdctl_with() { # OPTIONS AND WORDS...
   esac
   if is_about_users "$@"; then
     NO_PROXY='*' GOMAXPROCS=1 GOGC=off timeout --foreground 15 "$etcdctl" --dial-timeout=3s --command-timeout=5s "$@" && return
-    [ $? != 124 ] || echo 'Error: context deadline exceeded' >&2
+    etcdctl_exit=$?
+    [ $etcdctl_exit = 124 ] || return $etcdctl_exit
+    echo 'Error: context deadline exceeded' >&2
     return 1
   fi
   NO_PROXY='*' GOMAXPROCS=1 GOGC=$gc "$etcdctl" --dial-timeout=3s --command-timeout=5s "$@"

@@ -19,6 +19,8 @@ import all from '../../../../runbooks/all.ts'
 import type { NewCluster } from '../../../../runbooks/etcd/cluster/marker.ts'
 import { inspectMember, type Member } from '../../../../runbooks/etcd/cluster/state.ts'
 import { pair, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import etcdctl from '../../../../runbooks/etcdctl.ts'
+import logs from '../../../../runbooks/logs.ts'
 import status from '../../../../runbooks/status.ts'
 import { removeOldServers } from '../../../../runbooks/tasks/09-restore/load-balancers.ts'
 import type { RestoreRun } from '../../../../runbooks/tasks/09-restore/options.ts'
@@ -233,6 +235,12 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
     cause: w => w.fill(),
   }),
   '14-maintenance --usage': on(maintenance, '--usage'),
+  logs: on(logs, '', {
+    answers: {
+      journal_since: '1800000009\n1800000001.000001 etcd[7]: {"level":"warn","msg":"slow","took":"1s"}',
+    },
+  }),
+  etcdctl: on(etcdctl),
   '15-monitoring': on(monitoring, '--dry-run', { edit: { 'monitoring.from': ['10.0.9.1'] } }),
   '18-reboot': on(reboot, '--upgrade --if-needed --limit etcd2', {
     answers: {
