@@ -28,7 +28,10 @@ export const runbookFile = word => {
   if (isName(word))
     return [
       /^(\d|(all|init|status)$)/.test(word) && `${ROOT}runbooks/${word}.ts`,
-      ...['runbooks', `${ROOT}runbooks`].flatMap(folder => [`${folder}/${word}.ts`, withNumber(folder, word)]),
+      ...['runbooks', `${ROOT}runbooks`].flatMap(folder => [
+        `${folder}/${word}.ts`,
+        withNumber(folder, word),
+      ]),
     ].find(file => file && isFile(file))
   // Printed commands name runbooks/NAME.ts, and must work in any directory.
   if (/^runbooks\/[\w-]+\.ts$/.test(word)) return [word, ROOT + word].find(isFile)

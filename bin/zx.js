@@ -23,7 +23,9 @@ for (const [name, version] of Object.entries(dependencies)) {
     stop(`The npm package ${name} ${version} is not installed.\nRun this in ${PROJECT}:\nnpm ci`)
 }
 
-const { etcdctlPosition, fixPreferLocal, hasOnlyZxOptions, misplacedOptions, withoutAliases } = await import('./options.js')
+const { etcdctlPosition, fixPreferLocal, hasOnlyZxOptions, misplacedOptions, withoutAliases } = await import(
+  './options.js'
+)
 const { isFile, scriptOf } = await import('./scripts.js')
 const { keepBytecode, registerBundle } = await import('./typescript.js')
 
@@ -72,7 +74,8 @@ try {
       argv.eval ||= (await (await import('zx')).stdin()).trim()
     if (argv.version || (!argv.repl && !argv.eval && !found))
       runInstead('list-runbooks', given && !argv.version ? given : words.join(' '))
-    else if (found && !argv.eval) argv._[0] = process.argv[process.argv.indexOf(given, 2 + Math.max(0, etcdctlAt))] = found
+    else if (found && !argv.eval)
+      argv._[0] = process.argv[process.argv.indexOf(given, 2 + Math.max(0, etcdctlAt))] = found
   }
   const [script] = argv._
   // zx would replace the runbooks with whatever the registry has under their name.
