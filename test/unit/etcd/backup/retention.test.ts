@@ -125,14 +125,18 @@ test('files with other names are never touched, half backups are swept up, and a
   )
 })
 
-test('a second backup in the same hour keeps the first, and the number of backups stays bounded', () => {
-  const { runAt, stamps } = clocked(2, 1)
-  const times = [START, START + 60_000, START + 120_000]
-  for (const time of times) runAt(time)
-  assert.deepEqual(stamps(), times.slice(1).map(stampOf))
-})
+test(
+  'a second backup in the same hour keeps the first, and the number of backups stays bounded',
+  slowTest(),
+  () => {
+    const { runAt, stamps } = clocked(2, 1)
+    const times = [START, START + 60_000, START + 120_000]
+    for (const time of times) runAt(time)
+    assert.deepEqual(stamps(), times.slice(1).map(stampOf))
+  },
+)
 
-test('a manual backup replaces no scheduled backup, and no scheduled backup replaces it', () => {
+test('a manual backup replaces no scheduled backup, and no scheduled backup replaces it', slowTest(), () => {
   const { runAt, stamps, directory } = clocked(1, 1)
   runAt(START)
   const manual = [START + 60_000, START + 120_000]

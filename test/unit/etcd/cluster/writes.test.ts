@@ -119,7 +119,7 @@ test('a stopped cluster is not started with a quota below the database size', as
   await assert.rejects(w.run(cluster, [], quota(5e8)), { exit: 5, message: /too small/ })
 })
 
-test('a quota may be lowered if the database fits, and raised by any amount', async () => {
+test('a quota may be lowered if the database fits, and raised by any amount', slowTest(), async () => {
   const w = await probed()
   assert.ok(await w.run(cluster, [], quota(1e8)))
   for (const machine of w.machines.values()) machine.size = 1e8

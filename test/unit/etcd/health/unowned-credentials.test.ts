@@ -165,40 +165,44 @@ test('users or a pki/ that cannot be read do not count as fine', slowTest(), asy
   assert.match(await found(w), /^warn .*Cannot read .*pki/)
 })
 
-test('a shared key that a replaced machine had stays reported, and is revoked when it is no longer used', async () => {
-  const { w } = await site()
-  const { certificate, key } = pair('client')
-  const from = temporaryFolder()
-  const adminOf = (name: string) => {
-    const texts = [certificate, key].map(path => w.on(name).files.get(path)!.text!)
-    return { pem: texts.join(''), serial: inspectCertificate(texts[0]!)!.serial }
-  }
-  const provide = ({ pem }: { pem: string }) => {
-    writeFileSync(join(from, 'admin.pem'), pem)
-    w.demo.pki = { ...w.demo.pki, from }
-  }
-  for (const { name } of w.demo.members)
-    for (const use of ['server', 'peer'] as const)
-      writeFileSync(
-        join(from, `${name}-${use}.pem`),
-        [pair(use).certificate, pair(use).key].map(path => w.on(name).files.get(path)!.text).join(''),
-      )
-  for (const kind of ['client', 'peer'])
-    copyFileSync(join(w.demo.pki.directory, `${kind}-ca.crt`), join(from, `${kind}-ca.pem`))
-  const [first, second] = [adminOf('etcd1'), adminOf('etcd2')]
-  provide(first)
-  await w.run(pki)
-  assert.equal(await found(w), '')
+test(
+  'a shared key that a replaced machine had stays reported, and is revoked when it is no longer used',
+  slowTest(),
+  async () => {
+    const { w } = await site()
+    const { certificate, key } = pair('client')
+    const from = temporaryFolder()
+    const adminOf = (name: string) => {
+      const texts = [certificate, key].map(path => w.on(name).files.get(path)!.text!)
+      return { pem: texts.join(''), serial: inspectCertificate(texts[0]!)!.serial }
+    }
+    const provide = ({ pem }: { pem: string }) => {
+      writeFileSync(join(from, 'admin.pem'), pem)
+      w.demo.pki = { ...w.demo.pki, from }
+    }
+    for (const { name } of w.demo.members)
+      for (const use of ['server', 'peer'] as const)
+        writeFileSync(
+          join(from, `${name}-${use}.pem`),
+          [pair(use).certificate, pair(use).key].map(path => w.on(name).files.get(path)!.text).join(''),
+        )
+    for (const kind of ['client', 'peer'])
+      copyFileSync(join(w.demo.pki.directory, `${kind}-ca.crt`), join(from, `${kind}-ca.pem`))
+    const [first, second] = [adminOf('etcd1'), adminOf('etcd2')]
+    provide(first)
+    await w.run(pki)
+    assert.equal(await found(w), '')
 
-  loseKeys(w, 'etcd1')
-  await w.run(all)
-  assert.match(await found(w), /^warn .*keys of the old etcd1.* stay valid.*admin.pem/m)
-  assert.ok(!revoked(w).includes(first.serial))
-  provide(second)
-  await w.run(all)
-  assert.ok(revoked(w).includes(first.serial))
-  assert.doesNotMatch(await found(w), /admin.pem/)
-})
+    loseKeys(w, 'etcd1')
+    await w.run(all)
+    assert.match(await found(w), /^warn .*keys of the old etcd1.* stay valid.*admin.pem/m)
+    assert.ok(!revoked(w).includes(first.serial))
+    provide(second)
+    await w.run(all)
+    assert.ok(revoked(w).includes(first.serial))
+    assert.doesNotMatch(await found(w), /admin.pem/)
+  },
+)
 
 test('a user whose name etcdctl cannot take does not protect the other unlisted users', async () => {
   const { w, etcd } = await site()
@@ -210,16 +214,20 @@ test('a user whose name etcdctl cannot take does not protect the other unlisted 
   assert.match(await found(w), /^fail (?!.*--revoke-unlisted).*docs\/certificates.md/s)
 })
 
-test('a member whose settings have no revocation list is reported, although it has the file', async () => {
-  const { w } = await site()
-  loseKeys(w, 'etcd1')
-  await w.run(all)
-  const settings = w.on('etcd2').files.get('/etc/etcd/etcd.yaml')!
-  w.write('etcd2', '/etc/etcd/etcd.yaml', settings.text!.replace(/^ClientTLSInfo:\n.*\n/m, ''))
-  assert.match((await findingsOf(w)).join('\n'), /^fail .*etcd2.* revoked certificates.*all/ms)
-  await w.run(all)
-  assert.doesNotMatch((await findingsOf(w)).join(), /revoked certificates/)
-})
+test(
+  'a member whose settings have no revocation list is reported, although it has the file',
+  slowTest(),
+  async () => {
+    const { w } = await site()
+    loseKeys(w, 'etcd1')
+    await w.run(all)
+    const settings = w.on('etcd2').files.get('/etc/etcd/etcd.yaml')!
+    w.write('etcd2', '/etc/etcd/etcd.yaml', settings.text!.replace(/^ClientTLSInfo:\n.*\n/m, ''))
+    assert.match((await findingsOf(w)).join('\n'), /^fail .*etcd2.* revoked certificates.*all/ms)
+    await w.run(all)
+    assert.doesNotMatch((await findingsOf(w)).join(), /revoked certificates/)
+  },
+)
 
 test('a role with a binary name is refused with the command that takes it from a client', async () => {
   const { w, etcd } = await site()

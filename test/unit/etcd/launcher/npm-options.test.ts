@@ -33,8 +33,9 @@ for (const option of sampleOf(['--dry-run', '-n', '--check', '--limit=etcd1', '-
     assert.ok(stderr.includes(isUnknownToNpm ? `- ${name}\n` : `npm has taken ${name},`), stderr)
   })
 
-test('npm can have its own options, and passes the options after --', () =>
-  assert.match(npmRun('--silent -- --limit etcd1').stderr, /hosts.yaml does not exist/))
+test('npm can have its own options, and passes the options after --', slowTest(), () =>
+  assert.match(npmRun('--silent -- --limit etcd1').stderr, /hosts.yaml does not exist/),
+)
 
 const LINES = [
   ['npx --dry-run zx runbooks/04-cluster.ts', /npm has taken --dry-run/],

@@ -127,7 +127,7 @@ test('a drain ends after a rollback', async () => {
   ])
 })
 
-test('the next run ends the drain of a run that was killed at any command', async () => {
+test('the next run ends the drain of a run that was killed at any command', slowTest(), async () => {
   const whole = await balanced()
   await whole.roll()
   for await (const { w, at } of killedRuns(moments(whole.log.length, 7), rewinding(await balanced()), w =>

@@ -106,7 +106,7 @@ test('clusters that share a repository create it once', async () => {
   assert.equal(readFileSync(calls, 'utf8'), 'init\n')
 })
 
-test('no empty cluster starts while the repository has copies or cannot be read', async () => {
+test('no empty cluster starts while the repository has copies or cannot be read', slowTest(), async () => {
   for (const [script, next] of [
     [holding(snapshotOf(40)), /--snapshot latest/],
     [WRONG_PASSWORD, /^correct .*password/],
