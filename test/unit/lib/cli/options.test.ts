@@ -23,6 +23,7 @@ test('without options nothing is asked for, and the inventory is hosts.yaml', ()
     adopt: false,
     sudoPasswordFd: undefined,
     pkiPassphraseFd: undefined,
+    words: [],
   })
 })
 

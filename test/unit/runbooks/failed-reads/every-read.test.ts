@@ -135,7 +135,8 @@ describe('A failed read is never an answer', () => {
     const runbooks = readdirSync('runbooks').filter(name => name.endsWith('.ts'))
     assert.deepEqual(
       runbooks.filter(name => !covered.includes(name)),
-      ['20-jobs.ts', 'init.ts'],
+      // 21-diagnose, etcdctl and logs have no state of their own to compare.
+      ['20-jobs.ts', '21-diagnose.ts', 'etcdctl.ts', 'init.ts', 'logs.ts'],
     )
   })
 })

@@ -10,6 +10,9 @@ export const PASS_EVERY_GUARD = [
   '09-restore --snapshot list',
   '14-maintenance --usage',
   '17-adopt --from',
+  '21-diagnose',
+  'etcdctl',
+  'logs',
   'status',
 ]
 

@@ -48,8 +48,21 @@ const servers = (...states: string[]) => ({
   lb1: { outputs: { haproxy_backends: states.map((state, at) => `etcd${at + 1} ${state}`).join('\n') } },
 })
 
+/** One more sign in each minute. */
+const withSigns = (signs: string[]) => ({
+  etcd2: {
+    outputs: { slowness_in_log: signs.map((sign, at) => `2027-01-09T10:${59 - at}:00Z ${sign}`).join('\n') },
+  },
+})
+
 const FAULTS: [fault: string, finding: string, hosts: Hosts, inventory?: object][] = [
   ['a stopped member', 'fail member-down', { etcd2: DOWN }],
+  [
+    'three unplanned elections',
+    'warn elections',
+    withSigns(['leader 5', 'leader 4', 'leader 3', 'lost-leader']),
+  ],
+  ['late heartbeats', 'warn late-heartbeats', withSigns(Array(30).fill('late-heartbeat'))],
   [
     'a client that has not worked since a restart',
     'fail local-client',
