@@ -33,7 +33,7 @@ in_background() {
 # The ID of a member's process on this machine.
 outer_pid() {
   local namespace pid
-  namespace=$(on "$1" readlink /proc/1/ns/pid)
+  namespace=$(as_root "$1" readlink /proc/1/ns/pid)
   for pid in $(pgrep -x etcd); do [ "$(readlink "/proc/$pid/ns/pid")" != "$namespace" ] || echo "$pid"; done
 }
 
