@@ -240,7 +240,12 @@ export const SCENARIOS: Record<string, () => Promise<Scenario>> = {
       journal_since: '1800000009\n1800000001.000001 etcd[7]: {"level":"warn","msg":"slow","took":"1s"}',
     },
   }),
-  etcdctl: on(etcdctl),
+  etcdctl: async (): Promise<Scenario> => {
+    const scenario = await on(etcdctl)()
+    // It passes etcdctl's exit code on to the process, which is here that of the tests.
+    const run = (exitCode = process.exitCode) => scenario.run().finally(() => (process.exitCode = exitCode))
+    return { ...scenario, run }
+  },
   '15-monitoring': on(monitoring, '--dry-run', { edit: { 'monitoring.from': ['10.0.9.1'] } }),
   '18-reboot': on(reboot, '--upgrade --if-needed --limit etcd2', {
     answers: {
