@@ -69,20 +69,24 @@ test('without data directories, 04 names 03-datadir', async () => {
   )
 })
 
-test('followers restart first, and the leader transfers leadership before it restarts', async () => {
-  const w = await started()
-  await w.run(cluster, [], after)
-  assert.deepEqual(restarts(w.log), [
-    'etcd2: systemctl restart',
-    'etcd3: systemctl restart',
-    'etcd1: etcdctl move-leader',
-    'etcd1: systemctl restart',
-  ])
-  assert.equal(w.counts.leastUp, 2)
-  assert.deepEqual(w.asked, [
-    'Next step: Update the settings of running members. Restart etcd2, etcd3, etcd1, one at a time?',
-  ])
-})
+test(
+  'followers restart first, and the leader transfers leadership before it restarts',
+  slowTest(),
+  async () => {
+    const w = await started()
+    await w.run(cluster, [], after)
+    assert.deepEqual(restarts(w.log), [
+      'etcd2: systemctl restart',
+      'etcd3: systemctl restart',
+      'etcd1: etcdctl move-leader',
+      'etcd1: systemctl restart',
+    ])
+    assert.equal(w.counts.leastUp, 2)
+    assert.deepEqual(w.asked, [
+      'Next step: Update the settings of running members. Restart etcd2, etcd3, etcd1, one at a time?',
+    ])
+  },
+)
 
 test('a failed leadership transfer stops the run, unless an election came first', slowTest(), async () => {
   let error = 'leader transfer took too long'
@@ -103,7 +107,7 @@ test('a refused value is rolled back on the first member, and reaches no other m
   assert.equal(w.state(), state)
 })
 
-test('killed after any command, a bootstrap resumes with one token', async () => {
+test('killed after any command, a bootstrap resumes with one token', slowTest(), async () => {
   const whole = simulate(before)
   const bootstrap = (w: typeof whole) => w.run(CHAIN, PLAINTEXT)
   await bootstrap(whole)
@@ -115,7 +119,7 @@ test('killed after any command, a bootstrap resumes with one token', async () =>
   }
 })
 
-test('killed after any command, a rolling restart resumes and never loses quorum', async () => {
+test('killed after any command, a rolling restart resumes and never loses quorum', slowTest(), async () => {
   const whole = await started()
   const roll = (w: typeof whole) => w.run(CHAIN, PLAINTEXT, after)
   await roll(whole)

@@ -76,7 +76,7 @@ test(
   },
 )
 
-test('without a terminal, the changed lines are shown with the advice to use --yes', async () => {
+test('without a terminal, the changed lines are shown with the advice to use --yes', slowTest(), async () => {
   const w = await started()
   w.closeTerminal()
   w.events.length = 0
@@ -86,20 +86,24 @@ test('without a terminal, the changed lines are shown with the advice to use --y
   assert.match(screen, /\+snapshot-count: 5000/)
 })
 
-test('deleted settings are written again, and only a running member restarts to verify them', async () => {
-  const w = await started()
-  const texts = () => [...w.machines.values()].map(({ files }) => files.get(configFile)?.text)
-  const before = texts()
-  const [, etcd2, etcd3] = demo.members.map(({ machine }) => w.machines.get(machine)!)
-  for (const { files } of [etcd2!, etcd3!]) files.delete(configFile)
-  etcd3!.runs = false
-  await assert.rejects(w.run(cluster), { exit: 5, message: /etcd3 holds the data of an etcd/ })
-  w.write('etcd3', backupScript(demo), '')
-  await w.run(cluster)
-  assert.deepEqual([texts(), restarted(w)], [before, ['etcd2']])
-})
+test(
+  'deleted settings are written again, and only a running member restarts to verify them',
+  slowTest(),
+  async () => {
+    const w = await started()
+    const texts = () => [...w.machines.values()].map(({ files }) => files.get(configFile)?.text)
+    const before = texts()
+    const [, etcd2, etcd3] = demo.members.map(({ machine }) => w.machines.get(machine)!)
+    for (const { files } of [etcd2!, etcd3!]) files.delete(configFile)
+    etcd3!.runs = false
+    await assert.rejects(w.run(cluster), { exit: 5, message: /etcd3 holds the data of an etcd/ })
+    w.write('etcd3', backupScript(demo), '')
+    await w.run(cluster)
+    assert.deepEqual([texts(), restarted(w)], [before, ['etcd2']])
+  },
+)
 
-test('deleted settings and an edit of the inventory need one run', async () => {
+test('deleted settings and an edit of the inventory need one run', slowTest(), async () => {
   const w = await started()
   w.machines.get(demo.members[1]!.machine)!.files.delete(configFile)
   await w.run(cluster, [], edited(demo))

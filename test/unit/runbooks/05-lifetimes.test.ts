@@ -134,16 +134,20 @@ test("only the cluster's name ends pki.leafDays, and the renewal goes on without
   assert.deepEqual([yearsLeft(site), await w.run(pki)], [[8], 0])
 })
 
-test('a new pki.leafDays applies to long certificates after two thirds of those days', async t => {
-  const site = await runningCluster()
-  await addClients(site)
-  oneYear(site)
-  later(t, 240)
-  assert.equal(await site.w.run(pki), 0)
-  t.mock.timers.tick(5 * DAY)
-  await site.w.run(pki)
-  assert.deepEqual(yearsLeft(site), [1])
-})
+test(
+  'a new pki.leafDays applies to long certificates after two thirds of those days',
+  slowTest(),
+  async t => {
+    const site = await runningCluster()
+    await addClients(site)
+    oneYear(site)
+    later(t, 240)
+    assert.equal(await site.w.run(pki), 0)
+    t.mock.timers.tick(5 * DAY)
+    await site.w.run(pki)
+    assert.deepEqual(yearsLeft(site), [1])
+  },
+)
 
 for (const leafDays of [undefined, 365])
   test(`with leafDays ${leafDays}, no run renews a certificate that expires with its CA`, async t => {

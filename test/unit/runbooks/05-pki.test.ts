@@ -156,7 +156,7 @@ test(
   },
 )
 
-test('a killed first run resumes, and installs the same files', async () => {
+test('a killed first run resumes, and installs the same files', slowTest(), async () => {
   const whole = emptyCluster({ loadBalancer: true }).w
   await whole.run(pki)
   const paths = (w: typeof whole) => [...w.machines.values()].map(({ files }) => [...files.keys()].sort())
@@ -186,20 +186,24 @@ test(
   },
 )
 
-test('the admin group can be the group of the new etcd user', async () => {
+test('the admin group can be the group of the new etcd user', slowTest(), async () => {
   const { w, demo } = emptyCluster()
   await w.run(pki, [], { ...demo, adminGroup: 'etcd' })
   assert.equal(await w.run(pki, [], { ...demo, adminGroup: 'etcd' }), 0)
 })
 
-test('a shorter pki.leafDays changes no certificate, and the run names the runbook that does', async () => {
-  const { w, demo } = await runningCluster()
-  const namesRotation = async () => {
-    w.events.length = 0
-    assert.equal(await w.run(pki), 0)
-    return JSON.stringify(w.events).includes('12-rotate-certificates')
-  }
-  assert.equal(await namesRotation(), false)
-  demo.pki.leafDays = 90
-  assert.equal(await namesRotation(), true)
-})
+test(
+  'a shorter pki.leafDays changes no certificate, and the run names the runbook that does',
+  slowTest(),
+  async () => {
+    const { w, demo } = await runningCluster()
+    const namesRotation = async () => {
+      w.events.length = 0
+      assert.equal(await w.run(pki), 0)
+      return JSON.stringify(w.events).includes('12-rotate-certificates')
+    }
+    assert.equal(await namesRotation(), false)
+    demo.pki.leafDays = 90
+    assert.equal(await namesRotation(), true)
+  },
+)

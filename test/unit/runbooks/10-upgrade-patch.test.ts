@@ -56,7 +56,7 @@ test(
   },
 )
 
-test('an old inventory undoes a patch release only with --back', async () => {
+test('an old inventory undoes a patch release only with --back', slowTest(), async () => {
   const w = await running(NEW)
   const old = w.wanting(OLD)
   for (const book of [all, cluster, upgrade]) {
@@ -71,12 +71,16 @@ test('an old inventory undoes a patch release only with --back', async () => {
   assert.doesNotMatch(w.log.join('\n'), /downgrade enable|start etcd-backup/)
 })
 
-test('an older patch release starts stopped members, because the newer one may be the cause', async () => {
-  const w = await running(NEW)
-  for (const { name } of w.demo.members) w.crash(name)
-  await w.run(all, ['--yes'], w.wanting(OLD))
-  assert.deepEqual(w.versions(), [OLD, OLD, OLD])
-})
+test(
+  'an older patch release starts stopped members, because the newer one may be the cause',
+  slowTest(),
+  async () => {
+    const w = await running(NEW)
+    for (const { name } of w.demo.members) w.crash(name)
+    await w.run(all, ['--yes'], w.wanting(OLD))
+    assert.deepEqual(w.versions(), [OLD, OLD, OLD])
+  },
+)
 
 test('a member that is down and has the old version fails the run, also a dry run', slowTest(), async () => {
   const w = await running(OLD)

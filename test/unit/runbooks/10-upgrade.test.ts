@@ -102,7 +102,7 @@ test('a rehearsal creates a new install.directory that the etcd user can enter',
   assert.match(w.log.join('\n'), /etcd1: make_directory \/srv\/etcd 0755 .*etcd1: move_verified_binaries/s)
 })
 
-test('a canary is upgraded alone, and can be rolled back', async () => {
+test('a canary is upgraded alone, and can be rolled back', slowTest(), async () => {
   const w = await started()
   await w.run(runbook, ['--canary'], NEXT)
   assert.equal(await w.run(runbook, ['--canary'], NEXT), 0)
@@ -145,16 +145,20 @@ test(
   },
 )
 
-test('an upgrade that ends early, or is rolled back, names the snapshot-count that it leaves', async () => {
-  const w = await started()
-  w.quitAt('Upgrade followers')
-  await assert.rejects(w.run(runbook, ['--confirm'], NEXT), { exit: 130 })
-  assert.match(JSON.stringify(w.events), /snapshot-count: 1 stays on etcd1, etcd2, etcd3.*04-cluster/)
-  await w.run(runbook, ['--canary'], NEXT)
-  w.events.length = 0
-  await w.run(runbook, ['--back'])
-  assert.match(JSON.stringify(w.events), /snapshot-count: 1 stays on etcd\d, etcd\d\b[^,].*04-cluster/)
-})
+test(
+  'an upgrade that ends early, or is rolled back, names the snapshot-count that it leaves',
+  slowTest(),
+  async () => {
+    const w = await started()
+    w.quitAt('Upgrade followers')
+    await assert.rejects(w.run(runbook, ['--confirm'], NEXT), { exit: 130 })
+    assert.match(JSON.stringify(w.events), /snapshot-count: 1 stays on etcd1, etcd2, etcd3.*04-cluster/)
+    await w.run(runbook, ['--canary'], NEXT)
+    w.events.length = 0
+    await w.run(runbook, ['--back'])
+    assert.match(JSON.stringify(w.events), /snapshot-count: 1 stays on etcd\d, etcd\d\b[^,].*04-cluster/)
+  },
+)
 
 test('a member that does not answer is named before the versions are judged', async () => {
   const w = await started()

@@ -28,7 +28,7 @@ test('without options, every certificate is reissued once and nothing restarts',
   assert.doesNotMatch(w.log.join(), /systemctl restart/)
 })
 
-test('--ca warns that it keeps the CA of an unfinished rotation', async () => {
+test('--ca warns that it keeps the CA of an unfinished rotation', slowTest(), async () => {
   const { w } = await runningCluster()
   await w.run(run => ensureClientFolders(run, clientFolders({ ...run.cluster, access: CLIENTS }).slice(0, 1)))
   const warnings = () => JSON.stringify(w.events.splice(0).filter(({ event }) => event === 'warning'))
@@ -38,24 +38,28 @@ test('--ca warns that it keeps the CA of an unfinished rotation', async () => {
   assert.match(warnings(), /no new client CA.*--ca\W+client/)
 })
 
-test('a new CA signs only after all members trust it, and the old CA is removed last', async () => {
-  const { w, demo } = await runningCluster()
-  const files = readdirSync(demo.pki.directory)
-  assert.ok(await w.run(rotate, ['--ca', '--dry-run']))
-  assert.deepEqual(readdirSync(demo.pki.directory), files)
+test(
+  'a new CA signs only after all members trust it, and the old CA is removed last',
+  slowTest(),
+  async () => {
+    const { w, demo } = await runningCluster()
+    const files = readdirSync(demo.pki.directory)
+    assert.ok(await w.run(rotate, ['--ca', '--dry-run']))
+    assert.deepEqual(readdirSync(demo.pki.directory), files)
 
-  await w.run(rotate, ['--ca'])
-  assert.match(
-    w.log
-      .join()
-      .match(/systemctl restart|put_pair/g)!
-      .join(''),
-    /^(systemctl restart){3}(put_pair){9}(systemctl restart){3}$/,
-  )
-  assert.deepEqual([onEtcd1(w, clientCaFile).length, onEtcd1(w, peerCaFile).length], [1, 1])
-  assert.equal(await w.run(pki), 0)
-  assert.ok(await w.run(rotate, ['--ca', 'peer', '--dry-run']), 'the next rotation can start')
-})
+    await w.run(rotate, ['--ca'])
+    assert.match(
+      w.log
+        .join()
+        .match(/systemctl restart|put_pair/g)!
+        .join(''),
+      /^(systemctl restart){3}(put_pair){9}(systemctl restart){3}$/,
+    )
+    assert.deepEqual([onEtcd1(w, clientCaFile).length, onEtcd1(w, peerCaFile).length], [1, 1])
+    assert.equal(await w.run(pki), 0)
+    assert.ok(await w.run(rotate, ['--ca', 'peer', '--dry-run']), 'the next rotation can start')
+  },
+)
 
 test('no CA is created before the question, because other runbooks would install it', async () => {
   const { w, demo } = await runningCluster()
@@ -89,37 +93,44 @@ test('a rotation that is killed at its last command does not start again', slowT
   assert.equal(readdirSync(demo.pki.directory).filter(name => name.includes('.before-')).length, 2)
 })
 
-test('the old client CA stays until the operator confirms that the clients were updated', async () => {
-  const { w } = await runningCluster({
-    output: (_, script) => (script.startsWith('connected') ? '10.0.0.99:1\n[::ffff:10.0.0.98]:2' : undefined),
-  })
-  await w.run(run => ensureClientFolders(run, clientFolders({ ...run.cluster, access: CLIENTS }).slice(0, 1)))
-  const clients = 'pg-main, 10.0.0.99 and 10.0.0.98'
-  const refusal = { exit: 5, message: `Removing the old client CA may cut off ${clients}` }
-  await assert.rejects(w.run(rotate, ['--ca', '--finish']), refusal)
-  assert.equal(w.log.length, 0)
+test(
+  'the old client CA stays until the operator confirms that the clients were updated',
+  slowTest(),
+  async () => {
+    const { w } = await runningCluster({
+      output: (_, script) =>
+        script.startsWith('connected') ? '10.0.0.99:1\n[::ffff:10.0.0.98]:2' : undefined,
+    })
+    await w.run(run =>
+      ensureClientFolders(run, clientFolders({ ...run.cluster, access: CLIENTS }).slice(0, 1)),
+    )
+    const clients = 'pg-main, 10.0.0.99 and 10.0.0.98'
+    const refusal = { exit: 5, message: `Removing the old client CA may cut off ${clients}` }
+    await assert.rejects(w.run(rotate, ['--ca', '--finish']), refusal)
+    assert.equal(w.log.length, 0)
 
-  await w.run(rotate, ['--ca'])
-  assert.deepEqual(
-    w.asked.splice(0).map(question => question.replace(/ Restart .*/, '')),
-    [
-      'Each member restarts up to twice. Replace the client and peer CA?',
-      'Clients that trust only the old CA keep working.',
-      'Only the old peer CA is removed. Clients are not affected.',
-      'All clients reconnect once. A program that still uses an earlier certificate of etcd1, etcd2 and etcd3 is locked out. Revoke the replaced certificates?',
-    ],
-  )
-  assert.deepEqual(
-    w.events.findLast(event => event.event === 'table')?.rows.map(([client]) => client),
-    clients.split(/, | and /),
-  )
+    await w.run(rotate, ['--ca'])
+    assert.deepEqual(
+      w.asked.splice(0).map(question => question.replace(/ Restart .*/, '')),
+      [
+        'Each member restarts up to twice. Replace the client and peer CA?',
+        'Clients that trust only the old CA keep working.',
+        'Only the old peer CA is removed. Clients are not affected.',
+        'All clients reconnect once. A program that still uses an earlier certificate of etcd1, etcd2 and etcd3 is locked out. Revoke the replaced certificates?',
+      ],
+    )
+    assert.deepEqual(
+      w.events.findLast(event => event.event === 'table')?.rows.map(([client]) => client),
+      clients.split(/, | and /),
+    )
 
-  await assert.rejects(w.run(rotate, ['--finish']), refusal)
-  await w.run(rotate, ['--finish', '--clients-updated'])
-  assert.match(w.asked[0]!, new RegExp(clients))
-  assert.match(w.asked[1]!, /old client CA lose access/)
-  assert.equal(await w.run(rotate, ['--finish']), 0)
-})
+    await assert.rejects(w.run(rotate, ['--finish']), refusal)
+    await w.run(rotate, ['--finish', '--clients-updated'])
+    assert.match(w.asked[0]!, new RegExp(clients))
+    assert.match(w.asked[1]!, /old client CA lose access/)
+    assert.equal(await w.run(rotate, ['--finish']), 0)
+  },
+)
 
 test(
   'a client that trusts only the old CA accepts server certificates issued after --finish',

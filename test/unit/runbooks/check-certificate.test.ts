@@ -29,7 +29,7 @@ for (const runbook of [pki, all])
     assert.equal(await run(haproxy, {}, '--dry-run'), 0)
   })
 
-test('05-pki applies no other setting of HAProxy', async () => {
+test('05-pki applies no other setting of HAProxy', slowTest(), async () => {
   const { run, lb1 } = await withLostCertificate()
   await run(pki, { 'haproxy.balance': 'leastconn' })
   assert.match(lb1.files.get(haproxyConfig)!.text!, /balance roundrobin/)

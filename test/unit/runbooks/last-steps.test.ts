@@ -17,6 +17,7 @@ import { revokeFormerMembers } from '../../../runbooks/etcd/service/revoke.ts'
 import { emptyCluster } from '../etcd/pki/running-cluster.ts'
 import { put } from '../simulation/machine.ts'
 import { simulate } from '../simulation/simulation.ts'
+import { slowTest } from '../simulation/slow.ts'
 import { CHAIN, withConfig } from '../simulation/started.ts'
 import { running } from './19-remove-fixture.ts'
 
@@ -114,7 +115,7 @@ test('a revocation reaches the copy, also in a run that issues no certificate', 
   )
 })
 
-test('19-remove copies the revocations that only the members had', async t => {
+test('19-remove copies the revocations that only the members had', slowTest(), async t => {
   const { w, demo, copy } = await withRepository(t)
   await w.run(startCluster)
   const { pki, backup } = demo

@@ -109,7 +109,7 @@ for (const [kind, title, cause] of CASES)
     )
   })
 
-test('the advice of status removes plain-http and no-backup', async () => {
+test('the advice of status removes plain-http and no-backup', slowTest(), async () => {
   const w = emptyHosts()
   await w.run(CHAIN, PLAINTEXT)
   await assertRepairs(w, 'no-backup')

@@ -56,7 +56,7 @@ test('run after run the kept ones grow to the limit and days are thinned to thei
   ])
 })
 
-test('the snapshot just proven stays, even when a wrong clock has left newer names', () => {
+test('the snapshot just proven stays, even when a wrong clock has left newer names', slowTest(), () => {
   const { seed, runAt, stamps } = clocked(1, 1)
   for (const stamp of ['20991231T230000Z', '20991231T220000Z', '20991230T220000Z']) seed(stamp)
   runAt(START)
@@ -64,7 +64,7 @@ test('the snapshot just proven stays, even when a wrong clock has left newer nam
   assert.ok(stamps().includes('20991231T230000Z'))
 })
 
-test('backups from the future do not take the places of other backups', () => {
+test('backups from the future do not take the places of other backups', slowTest(), () => {
   const { seed, runAt, stamps } = clocked(2, 1)
   const times = [-2, -1, 0, 48, 49, 50].map(hour => START + hour * HOUR)
   for (const time of times) if (time !== START) seed(stampOf(time))

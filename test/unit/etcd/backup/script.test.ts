@@ -19,6 +19,7 @@ import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { installed, needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { openssl } from '../pki/openssl.ts'
 import { host, SHELLS } from './fixture.ts'
@@ -146,7 +147,7 @@ test('a service of 0.10.0 still gets its metrics from the backup program, and no
   assert.deepEqual([files(), existsSync(join(place, 'etcd.prom'))], [[], true])
 })
 
-test('the owner of the textfile directory cannot redirect the metrics with a link', () => {
+test('the owner of the textfile directory cannot redirect the metrics with a link', slowTest(), () => {
   const place = temporaryFolder()
   const [textfiles, canary] = [join(place, 'textfiles'), join(place, 'canary')]
   writeFileSync(canary, 'secret', { mode: 0o600 })
@@ -172,7 +173,7 @@ test('a member with TLS takes no backup from a program that answers over http', 
   assert.deepEqual([run().status, files()], [3, []])
 })
 
-test('two backups never run at the same time', async () => {
+test('two backups never run at the same time', slowTest(), async () => {
   const { run, directory, files } = host()
   const holder = spawn('flock', [join(directory, '.lock'), 'sh', '-c', 'echo held; read -r _'])
   await once(holder.stdout, 'data')
@@ -185,29 +186,33 @@ test('two backups never run at the same time', async () => {
   assert.equal(run().status, 0)
 })
 
-test('the copy command gets both files but not the lock, and its failure keeps the snapshot', () => {
-  const good = host({
-    copy: `cp "$SNAPSHOT" "$MANIFEST" .. && echo "it's" copied && { sleep 5 >/dev/null 2>&1 & }`,
-  })
-  const result = good.run()
-  assert.equal(result.status, 0, result.stderr)
-  assert.equal(result.stderr, "it's copied\n")
-  assert.ok(manifestIn(good.directory, good.files()))
-  assert.equal(spawnSync('flock', ['-n', join(good.directory, '.lock'), 'true']).status, 0)
-  assert.deepEqual(
-    JSON.parse(readFileSync(join(good.directory, '.copied'), 'utf8')),
-    manifestIn(good.directory, good.files()),
-  )
-  const bad = host({ copy: 'echo no route to host >&2; exit 9' })
-  const failed = bad.run()
-  assert.equal(failed.status, 6)
-  assert.match(failed.stderr, /no route to host\n.*is good and stays in .*, but backup\.copy failed/)
-  assert.equal(bad.files().length, 2)
-  assert.ok(manifestIn(bad.directory, bad.files()))
-  assert.ok(!existsSync(join(bad.directory, '.copied')))
-})
+test(
+  'the copy command gets both files but not the lock, and its failure keeps the snapshot',
+  slowTest(),
+  () => {
+    const good = host({
+      copy: `cp "$SNAPSHOT" "$MANIFEST" .. && echo "it's" copied && { sleep 5 >/dev/null 2>&1 & }`,
+    })
+    const result = good.run()
+    assert.equal(result.status, 0, result.stderr)
+    assert.equal(result.stderr, "it's copied\n")
+    assert.ok(manifestIn(good.directory, good.files()))
+    assert.equal(spawnSync('flock', ['-n', join(good.directory, '.lock'), 'true']).status, 0)
+    assert.deepEqual(
+      JSON.parse(readFileSync(join(good.directory, '.copied'), 'utf8')),
+      manifestIn(good.directory, good.files()),
+    )
+    const bad = host({ copy: 'echo no route to host >&2; exit 9' })
+    const failed = bad.run()
+    assert.equal(failed.status, 6)
+    assert.match(failed.stderr, /no route to host\n.*is good and stays in .*, but backup\.copy failed/)
+    assert.equal(bad.files().length, 2)
+    assert.ok(manifestIn(bad.directory, bad.files()))
+    assert.ok(!existsSync(join(bad.directory, '.copied')))
+  },
+)
 
-test('the backup uses TLS only if the member does, even if certificates exist', () => {
+test('the backup uses TLS only if the member does, even if certificates exist', slowTest(), () => {
   const tls = host()
   mkdirSync(join(tls.ssl, 'client'), { recursive: true })
   writeFileSync(join(tls.ssl, 'client', 'tls.key'), '')
@@ -221,7 +226,7 @@ test('the backup uses TLS only if the member does, even if certificates exist', 
   assert.doesNotMatch(calls(), /--endpoints=http:/)
 })
 
-test('a manifest records the schemes of the client port', () => {
+test('a manifest records the schemes of the client port', slowTest(), () => {
   for (const schemes of ['https', 'http,https']) {
     const { run, files, directory, ssl, behave, listenOn } = host()
     mkdirSync(join(ssl, 'client'), { recursive: true })

@@ -12,6 +12,7 @@ import { requireSameCluster, snapshotAt, snapshotHash } from '../../../../runboo
 import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { manifestAt } from './fixture.ts'
 
@@ -40,7 +41,7 @@ test('a valid snapshot is read with or without a manifest', () => {
   assert.equal(read(valid).manifest, undefined)
 })
 
-test('any flipped bit and any truncation is detected', async () => {
+test('any flipped bit and any truncation is detected', slowTest(), async () => {
   const isDetected = (at: number, bit: number) => {
     const flipped = Buffer.from(valid)
     flipped[at]! ^= 1 << bit

@@ -91,7 +91,7 @@ test("latest does not take a survivor's later snapshot for that of another clust
 
 const OLD_DIRECTORY = { exit: 5, message: /^etcd2 saves its backups in .srv.new, but the inventory/ }
 
-test('with an old backup.directory, only a backup with a name is restored', async () => {
+test('with an old backup.directory, only a backup with a name is restored', slowTest(), async () => {
   const w = afterLoss(savingElsewhere(newer.manifest))
   for (const words of [LATEST, SURVIVOR]) await assert.rejects(w.restore(words), OLD_DIRECTORY)
   await w.restore(['--snapshot', older.manifest.file])

@@ -14,6 +14,7 @@ import { certificatesIn, inspectCertificate } from '../../../../runbooks/etcd/pk
 import { faultsOf } from '../../../../runbooks/etcd/pki/validity.ts'
 import { needs } from '../../simulation/needs.ts'
 import { simulate } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { writable } from '../../simulation/writable.ts'
 import { loaded } from '../inventory/helper.ts'
@@ -158,29 +159,33 @@ test(
   },
 )
 
-test('The password survives a renewal and a kill, and its files are made private again', async () => {
-  const { w, demo } = await runningCluster()
-  const folder = folderOf(demo, 'pg-main')
-  const password = () => readFileSync(join(folder.path, 'password'), 'utf8')
-  const again = () => update(demo, folderOf(demo, 'pg-main'), w)
-  await again()
-  const first = password()
-  rmSync(join(folder.path, 'password'))
-  assert.deepEqual(await again(), ['it gets a new password'])
-  const second = password()
-  assert.notEqual(second, first)
-  for (const damage of [
-    () => rmSync(folder.certificate),
-    () => chmodSync(join(folder.path, 'patroni.yml'), 0o644),
-    () => renameSync(folder.path, `${folder.path}.before-29990101T000000000Z`),
-  ]) {
-    damage()
-    assert.equal((await again()).length, 1)
-    assert.equal(password(), second)
-  }
-  writeFileSync(join(folder.path, 'password'), 'two words')
-  await assert.rejects(again(), { message: /has a space/ })
-})
+test(
+  'The password survives a renewal and a kill, and its files are made private again',
+  slowTest(),
+  async () => {
+    const { w, demo } = await runningCluster()
+    const folder = folderOf(demo, 'pg-main')
+    const password = () => readFileSync(join(folder.path, 'password'), 'utf8')
+    const again = () => update(demo, folderOf(demo, 'pg-main'), w)
+    await again()
+    const first = password()
+    rmSync(join(folder.path, 'password'))
+    assert.deepEqual(await again(), ['it gets a new password'])
+    const second = password()
+    assert.notEqual(second, first)
+    for (const damage of [
+      () => rmSync(folder.certificate),
+      () => chmodSync(join(folder.path, 'patroni.yml'), 0o644),
+      () => renameSync(folder.path, `${folder.path}.before-29990101T000000000Z`),
+    ]) {
+      damage()
+      assert.equal((await again()).length, 1)
+      assert.equal(password(), second)
+    }
+    writeFileSync(join(folder.path, 'password'), 'two words')
+    await assert.rejects(again(), { message: /has a space/ })
+  },
+)
 
 test(
   'A certificate for Patroni from pki.from may have a common name only while authentication stays off',

@@ -6,6 +6,7 @@ import tls from '../../../../runbooks/06-tls.ts'
 import clientAccess from '../../../../runbooks/13-client-access.ts'
 import { updateClientCredentials } from '../../../../runbooks/etcd/clients/credentials.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { loaded } from '../inventory/helper.ts'
 import { DAY } from '../pki/fixtures.ts'
 import { runningCluster } from '../pki/running-cluster.ts'
@@ -79,7 +80,7 @@ test('a folder keeps the namespace of its Patroni, also if another client has th
   assert.match(fileOf('b', 'patroni.yml'), /^namespace: \/service\/$/m)
 })
 
-test('keys that cannot be listed delay a new namespace, but no renewal', async t => {
+test('keys that cannot be listed delay a new namespace, but no renewal', slowTest(), async t => {
   const { w, demo, scan, apply, fileOf } = await siteWith({})
   await apply('pg: { patroni: /service/ }')
   const before = fileOf('pg', 'pg.crt')
@@ -106,7 +107,7 @@ test('another runbook renews the other folders, and then refuses the folder with
   assert.match(fileOf('pg', 'patroni.yml'), /^namespace: \/service\/$/m)
 })
 
-test('a migration to TLS refuses a wrong namespace before its first restart', async () => {
+test('a migration to TLS refuses a wrong namespace before its first restart', slowTest(), async () => {
   const keys = [...Object.keys(patroniKeys('/db/main/')), 'complete'].join('\n')
   const { w, demo } = await runningCluster({
     phase: '2-peer-tls',
@@ -118,7 +119,7 @@ test('a migration to TLS refuses a wrong namespace before its first restart', as
   assert.deepEqual(w.log, [])
 })
 
-test('a second Kubernetes client gets its first folder only with --clients-updated', async () => {
+test('a second Kubernetes client gets its first folder only with --clients-updated', slowTest(), async () => {
   const { w, directory, apply } = await siteWith({})
   const lines = ['production: { kubernetes: true }', 'staging: { kubernetes: true }']
   assert.equal(await apply(lines[0]!), undefined)

@@ -39,7 +39,7 @@ const printed = async (t: TestContext, words: string[], etcdctl: string, text = 
 
 const SEARCH = ['client_keys', '/service/\n/db/', 'etcdctl']
 
-test('a list of keys stays small, and says if a cluster may be missing', async t => {
+test('a list of keys stays small, and says if a cluster may be missing', slowTest(), async t => {
   const real = ['/service/pg/initialize', '/service/pg/config', '/service/pg/leader']
   const list = (keys: string[], end = '') =>
     printed(t, SEARCH, `cat "$TEXT"; ${end}`, `${[...keys, ...real.toSorted()].join('\n\n')}\n`, [])
@@ -112,20 +112,24 @@ for (const [what, names, values, expected] of [
     })
   })
 
-test('with a Patroni that cannot be read, authentication needs --clients-updated, and later runs warn', async () => {
-  const { w, demo, scan, etcd } = await site({
-    query: (_, query) => (/patroni_values|get --prefix/.test(query) ? '' : undefined),
-  })
-  demo.access = CLIENTS
-  scan.keys = Object.fromEntries(clustersIn(['pg']).map(key => [key, {}]))
-  await assert.rejects(w.run(access), { exit: 5, message: /^Cannot read the state of Patroni/ })
-  for (const words of [['--clients-updated'], []]) {
-    w.events.length = 0
-    await w.run(access, words)
-    assert.match(JSON.stringify(w.events), /Cannot read the state of Patroni/)
-  }
-  assert.equal(etcd.on, true)
-})
+test(
+  'with a Patroni that cannot be read, authentication needs --clients-updated, and later runs warn',
+  slowTest(),
+  async () => {
+    const { w, demo, scan, etcd } = await site({
+      query: (_, query) => (/patroni_values|get --prefix/.test(query) ? '' : undefined),
+    })
+    demo.access = CLIENTS
+    scan.keys = Object.fromEntries(clustersIn(['pg']).map(key => [key, {}]))
+    await assert.rejects(w.run(access), { exit: 5, message: /^Cannot read the state of Patroni/ })
+    for (const words of [['--clients-updated'], []]) {
+      w.events.length = 0
+      await w.run(access, words)
+      assert.match(JSON.stringify(w.events), /Cannot read the state of Patroni/)
+    }
+    assert.equal(etcd.on, true)
+  },
+)
 
 for (const script of ['client_keys', 'patroni_values', 'auth_state'])
   test(`if ${script} fails, the warning has the error of etcdctl`, async () => {

@@ -17,24 +17,28 @@ const siteWith = async (clients = CLIENTS) => {
 }
 const PATRONI = { pg: CLIENTS['pg-main']! }
 
-test('each program gets the user, role and certificate that it needs, and no password is printed', async () => {
-  const { w, etcd, passwords, fileOf } = await siteWith()
-  assert.equal(await w.run(access, ['--dry-run', '--verbose']), await w.run(access, ['--verbose']))
-  assert.deepEqual([etcd.on, etcd.users.get('production')], [true, ['root']])
-  assert.deepEqual([...etcd.roles].map(String), [
-    'pg-main,readwrite,/service/,/service0',
-    'gateway,read,/apisix,/apisiy,readwrite,/apisix/,/apisix0',
-    'billing,readwrite,/billing/,/billing0',
-  ])
-  assert.deepEqual(
-    Object.keys(CLIENTS).map(name => inspectCertificate(fileOf(name, `${name}.crt`))!.commonName),
-    [undefined, undefined, 'production', 'billing'],
-  )
-  assert.deepEqual([...passwords.keys()], ['pg-main', 'gateway'])
-  for (const password of passwords.values())
-    assert.ok(!JSON.stringify([w.events, w.log]).includes(password.trim()))
-  assert.equal(await w.run(access), 0)
-})
+test(
+  'each program gets the user, role and certificate that it needs, and no password is printed',
+  slowTest(),
+  async () => {
+    const { w, etcd, passwords, fileOf } = await siteWith()
+    assert.equal(await w.run(access, ['--dry-run', '--verbose']), await w.run(access, ['--verbose']))
+    assert.deepEqual([etcd.on, etcd.users.get('production')], [true, ['root']])
+    assert.deepEqual([...etcd.roles].map(String), [
+      'pg-main,readwrite,/service/,/service0',
+      'gateway,read,/apisix,/apisiy,readwrite,/apisix/,/apisix0',
+      'billing,readwrite,/billing/,/billing0',
+    ])
+    assert.deepEqual(
+      Object.keys(CLIENTS).map(name => inspectCertificate(fileOf(name, `${name}.crt`))!.commonName),
+      [undefined, undefined, 'production', 'billing'],
+    )
+    assert.deepEqual([...passwords.keys()], ['pg-main', 'gateway'])
+    for (const password of passwords.values())
+      assert.ok(!JSON.stringify([w.events, w.log]).includes(password.trim()))
+    assert.equal(await w.run(access), 0)
+  },
+)
 
 test(
   'an existing user has the password of its folder once authentication is on, after a kill at any point',
@@ -59,7 +63,7 @@ test(
   },
 )
 
-test('a password that works is replaced only with --clients-updated', async () => {
+test('a password that works is replaced only with --clients-updated', slowTest(), async () => {
   const { w, directory, passwords, fileOf } = await siteWith(PATRONI)
   await w.run(access)
   writeFileSync(`${directory}/access/pg/password`, 'another')
@@ -81,7 +85,7 @@ test('authentication: false writes the folders without a question, and leaves au
   assert.deepEqual([etcd.on, w.asked], [false, []])
 })
 
-test('no folder is written while a member trusts another CA, or uses plain HTTP', async () => {
+test('no folder is written while a member trusts another CA, or uses plain HTTP', slowTest(), async () => {
   const { w, directory, issueFor } = await siteWith()
   w.write('etcd2', clientCaFile, await issueFor('another CA'))
   await assert.rejects(w.run(access), { exit: 5, message: /^etcd2 trusts another client CA/ })
@@ -91,18 +95,22 @@ test('no folder is written while a member trusts another CA, or uses plain HTTP'
   assert.equal(existsSync(`${directory}/access`), false)
 })
 
-test('an etcd that is too old for kubeadm causes a warning, if Kubernetes is a client', async () => {
-  const { w, demo } = await site()
-  const warns = async (version: string, clients = CLIENTS) => {
-    for (const machine of w.machines.values()) machine.version = version
-    await w.run(access, ['--dry-run'], { ...demo, access: clients, etcd: { ...demo.etcd, version } })
-    return JSON.stringify(w.events.splice(0)).includes('kubeadm may refuse')
-  }
-  assert.deepEqual(
-    [await warns('3.5.23'), await warns('3.5.24'), await warns('3.5.23', PATRONI)],
-    [true, false, false],
-  )
-})
+test(
+  'an etcd that is too old for kubeadm causes a warning, if Kubernetes is a client',
+  slowTest(),
+  async () => {
+    const { w, demo } = await site()
+    const warns = async (version: string, clients = CLIENTS) => {
+      for (const machine of w.machines.values()) machine.version = version
+      await w.run(access, ['--dry-run'], { ...demo, access: clients, etcd: { ...demo.etcd, version } })
+      return JSON.stringify(w.events.splice(0)).includes('kubeadm may refuse')
+    }
+    assert.deepEqual(
+      [await warns('3.5.23'), await warns('3.5.24'), await warns('3.5.23', PATRONI)],
+      [true, false, false],
+    )
+  },
+)
 
 test('no password is sent to a member whose sudo logs its input', async () => {
   const { w, demo, passwords } = await site({ sudoLogs: { input: true, output: false } })

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { type TestContext, test } from 'node:test'
 import { call, sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 
 /** What a shell function prints if etcdctl is this script. Undefined if it fails. */
 const printed = async (t: TestContext, words: string[], etcdctl: string) => {
@@ -24,7 +25,7 @@ test('`auth status` is never sent while a member may run etcd 3.4, which would c
   }
 })
 
-test('no value of a key decides whether authentication is on', async t => {
+test('no value of a key decides whether authentication is on', slowTest(), async t => {
   for (const [status, get, expected] of [
     ['echo Authentication Status: true', 'true', 'on'],
     ['echo Authentication Status: false', 'echo etcdserver: permission denied', 'off'],

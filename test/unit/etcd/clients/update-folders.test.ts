@@ -171,7 +171,7 @@ test(
   },
 )
 
-test('a TLS migration hands out the folders before it asks to stop serving http', async () => {
+test('a TLS migration hands out the folders before it asks to stop serving http', slowTest(), async () => {
   const { w, demo } = await runningCluster({ phase: '2-peer-tls' })
   demo.access = CLIENTS
   let text = ''
@@ -184,12 +184,16 @@ test('a TLS migration hands out the folders before it asks to stop serving http'
   assert.equal(await w.run(writeFolders), 0)
 })
 
-test('a dry run that has not unlocked the CA key names the outdated folders, and needs no passphrase', async () => {
-  const { w, demo } = await withFolders()
-  const path = `${demo.pki.directory}/client-ca.key`
-  const locked = { type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'secret' } as const
-  writeFileSync(path, createPrivateKey(readFileSync(path)).export(locked))
-  rmSync(clientFolders(demo)[0]!.ca)
-  assert.equal(await w.run(updateClientCredentials, ['--dry-run']), 0)
-  assert.match(warnings(w), /Cannot update .* yet: this runbook does not unlock the CA key/)
-})
+test(
+  'a dry run that has not unlocked the CA key names the outdated folders, and needs no passphrase',
+  slowTest(),
+  async () => {
+    const { w, demo } = await withFolders()
+    const path = `${demo.pki.directory}/client-ca.key`
+    const locked = { type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'secret' } as const
+    writeFileSync(path, createPrivateKey(readFileSync(path)).export(locked))
+    rmSync(clientFolders(demo)[0]!.ca)
+    assert.equal(await w.run(updateClientCredentials, ['--dry-run']), 0)
+    assert.match(warnings(w), /Cannot update .* yet: this runbook does not unlock the CA key/)
+  },
+)

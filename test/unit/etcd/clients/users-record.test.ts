@@ -78,7 +78,7 @@ test('nothing is remembered with the metrics of another etcd, or without the sta
   }
 })
 
-test('a login is not remembered if it fails, or if authentication may be off', async t => {
+test('a login is not remembered if it fails, or if authentication may be off', slowTest(), async t => {
   for (const login of ['true', 'echo authentication failed >&2; false']) {
     const { box, run, read } = member(t, `*--user=*) ${login} ;;`)
     await read('team')
@@ -93,7 +93,7 @@ test('a read works if the member cannot remember it', async t => {
   assert.match((await read('team')).output, /^user team .*complete$/ms)
 })
 
-test('the error of each request is the last line, and nothing is remembered', async t => {
+test('the error of each request is the last line, and nothing is remembered', slowTest(), async t => {
   for (const request of ['user list', 'role list', 'user get', 'role get']) {
     const { box, read } = member(t, `*'${request}'*) echo 'Error: no leader' >&2; false ;;`)
     assert.match((await read('team')).output, /Error: no leader$/)

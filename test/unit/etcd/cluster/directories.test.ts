@@ -7,6 +7,7 @@ import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
 import { simulate } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { CHAIN, PLAINTEXT, withConfig } from '../../simulation/started.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 
@@ -31,7 +32,7 @@ test('03 takes the parent of the data from the etcd user, without a restart', as
   assert.doesNotMatch(w.log.join(), /systemctl/)
 })
 
-test('a restore takes the parent of the data before it writes there', async () => {
+test('a restore takes the parent of the data before it writes there', slowTest(), async () => {
   const w = having({ [BASE]: OF_ETCD })
   await w.restore(RESTORE)
   assert.match(w.log[0]!, /^etcd1: \w+ \/var\/lib\/etcd 0710 root etcd$/)
@@ -68,25 +69,29 @@ test('advice that opens a directory first protects the files in it', async () =>
   assert.match(adviceText(details.next), /chmod go= \/var\/lib\/diary.*chmod go\+x \/var\/lib/s)
 })
 
-test('the commands for an unsafe directory remove its cause, and etcd can still pass through it', async () => {
-  for (const [found, commands] of [
-    [{ mode: '0777' }, ['chmod go-w /var/lib']],
-    [{ mode: '0775', group: 'users' }, ['chmod go-w /var/lib']],
-    [{ owner: 'alice' }, ['chown -h root /var/lib']],
-    [{ owner: 'alice', mode: '0777' }, ['chown -h root /var/lib', 'chmod go-w /var/lib']],
-    [OF_ETCD, ['chmod g+x /var/lib', 'chown -h root /var/lib']],
-    [{ ...OF_ETCD, mode: '0750' }, ['chown -h root /var/lib']],
-    [{ owner: 'etcd', mode: '0750' }, ['chmod go+x /var/lib', 'chown -h root /var/lib']],
-    [{ owner: 'alice', group: 'etcd', mode: '0705' }, ['chmod go+x /var/lib', 'chown -h root /var/lib']],
-    [{ owner: 'alice', type: 'link', mode: '0777', target: '/srv' }, ['chown -h root /var/lib']],
-    [{ type: 'link', target: '/var/lib' }, ['namei -l /var/lib/etcd']],
-  ] as [Partial<File>, string[]][]) {
-    const error = await having({ '/var/lib': found })
-      .run(datadir)
-      .catch(error => error)
-    assert.deepEqual(adviceText(error.details.next).match(/(?<=^ssh \S+ ).*/gm), commands)
-  }
-})
+test(
+  'the commands for an unsafe directory remove its cause, and etcd can still pass through it',
+  slowTest(),
+  async () => {
+    for (const [found, commands] of [
+      [{ mode: '0777' }, ['chmod go-w /var/lib']],
+      [{ mode: '0775', group: 'users' }, ['chmod go-w /var/lib']],
+      [{ owner: 'alice' }, ['chown -h root /var/lib']],
+      [{ owner: 'alice', mode: '0777' }, ['chown -h root /var/lib', 'chmod go-w /var/lib']],
+      [OF_ETCD, ['chmod g+x /var/lib', 'chown -h root /var/lib']],
+      [{ ...OF_ETCD, mode: '0750' }, ['chown -h root /var/lib']],
+      [{ owner: 'etcd', mode: '0750' }, ['chmod go+x /var/lib', 'chown -h root /var/lib']],
+      [{ owner: 'alice', group: 'etcd', mode: '0705' }, ['chmod go+x /var/lib', 'chown -h root /var/lib']],
+      [{ owner: 'alice', type: 'link', mode: '0777', target: '/srv' }, ['chown -h root /var/lib']],
+      [{ type: 'link', target: '/var/lib' }, ['namei -l /var/lib/etcd']],
+    ] as [Partial<File>, string[]][]) {
+      const error = await having({ '/var/lib': found })
+        .run(datadir)
+        .catch(error => error)
+      assert.deepEqual(adviceText(error.details.next).match(/(?<=^ssh \S+ ).*/gm), commands)
+    }
+  },
+)
 
 test('a private directory of a release or of logs is not opened while it protects a file', async () => {
   const inventory = withConfig('log-outputs: [stderr, /var/log/etcd/etcd.log]')

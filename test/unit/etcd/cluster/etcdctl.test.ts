@@ -5,6 +5,7 @@ import { sh } from '../../../../lib/steps/script.ts'
 import type { San } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { authority, NOW, spec } from '../pki/fixtures.ts'
 
 const ca = await authority()
@@ -35,16 +36,20 @@ test('the advertised address is found in each style, but not in a comment', asyn
     assert.equal(await endpointFor(t, ['IP:fd00::1'], settings), 'https://[fd00::1]:2379')
 })
 
-test('etcdctl uses the port of the settings, which differs from the inventory during a rollback', async t => {
-  for (const [settings, port] of [
-    ['# listen-client-urls: http://a:1\nlisten-client-urls: http://[::]:2479,https://[::]:2479\n', 2479],
-    ['ETCD_LISTEN_CLIENT_URLS="http://0.0.0.0:2479"\n', 2479],
-    ['  "--listen-client-urls=http://0.0.0.0:2479" \\\n', 2479],
-    // An unmanaged file of another style can be left over.
-    ['ETCD_LISTEN_CLIENT_URLS=http://a:4001\n--listen-client-urls=http://0.0.0.0:2379\n', 2379],
-  ] as const)
-    assert.equal(await endpointFor(t, ['IP:127.0.0.1'], settings), `http://127.0.0.1:${port}`)
-})
+test(
+  'etcdctl uses the port of the settings, which differs from the inventory during a rollback',
+  slowTest(),
+  async t => {
+    for (const [settings, port] of [
+      ['# listen-client-urls: http://a:1\nlisten-client-urls: http://[::]:2479,https://[::]:2479\n', 2479],
+      ['ETCD_LISTEN_CLIENT_URLS="http://0.0.0.0:2479"\n', 2479],
+      ['  "--listen-client-urls=http://0.0.0.0:2479" \\\n', 2479],
+      // An unmanaged file of another style can be left over.
+      ['ETCD_LISTEN_CLIENT_URLS=http://a:4001\n--listen-client-urls=http://0.0.0.0:2379\n', 2379],
+    ] as const)
+      assert.equal(await endpointFor(t, ['IP:127.0.0.1'], settings), `http://127.0.0.1:${port}`)
+  },
+)
 
 test('etcdctl is found next to the etcd of a unit in any directory', async t => {
   const { at, read, run, stub } = sandbox(t)

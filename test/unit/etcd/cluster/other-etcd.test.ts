@@ -34,7 +34,7 @@ const foundWith = (files: Record<string, string>) => {
 }
 const DATA = { '/srv/data/member/snap/db': '' }
 
-test('a value that repeats the start of a member does not stall the search', () => {
+test('a value that repeats the start of a member does not stall the search', slowTest(), () => {
   const db = `${'{"id":1,"peerURLs":'.repeat(70_000)}clusterVersion3.5`
   assert.match(JSON.stringify(foundWith({ '/var/lib/etcd/member/snap/db': db })), /"3\.5/)
 })

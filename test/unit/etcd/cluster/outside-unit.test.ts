@@ -5,6 +5,7 @@ import cluster from '../../../../runbooks/04-cluster.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import { remarkText } from '../../simulation/advice.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 import { DOWN, statusWith } from '../health/status/fixture.ts'
 
@@ -35,7 +36,7 @@ test('an etcd with other data and another port is not a finding', async () => {
   assert.equal(findings[0]!.kind, 'member-down')
 })
 
-test('a start and a restore refuse before any change', async () => {
+test('a start and a restore refuse before any change', slowTest(), async () => {
   let outputs: Record<string, string> = {}
   const w = await started(withConfig(), {
     output: (_, script) => Object.entries(outputs).find(([part]) => script.includes(part))?.[1],

@@ -4,6 +4,7 @@ import { type CutLink, failureTolerance } from '../../../../runbooks/etcd/cluste
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { quorumWouldBeLost } from '../../../../runbooks/etcd/service/restart-checks.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { clusterWith, entry, NO_SSH, onAllMembers, statusWith } from '../health/status/fixture.ts'
 
 for (const [up, voters, cut, tolerance] of [
@@ -66,14 +67,18 @@ test('a member that came back alone lacks a leader, not certificates', async () 
   assert.equal(findings[2]?.kind, 'no-leader')
 })
 
-test('--allow-downtime is not advised if the inventory lacks members, because it would not help', async () => {
-  const { members } = await inspect(await clusterWith(onAllMembers({ list: [1, 2, 3, 4, 5].map(entry) })))
-  for (const allowDowntime of [false, true]) {
-    const { message, details } = (await quorumWouldBeLost(members[1]!, allowDowntime))!
-    assert.match(message, /the inventory does not list etcd4, etcd5/)
-    assert.match(adviceText(details.next), /git pull\n.*\n.*status.ts$/)
-  }
-})
+test(
+  '--allow-downtime is not advised if the inventory lacks members, because it would not help',
+  slowTest(),
+  async () => {
+    const { members } = await inspect(await clusterWith(onAllMembers({ list: [1, 2, 3, 4, 5].map(entry) })))
+    for (const allowDowntime of [false, true]) {
+      const { message, details } = (await quorumWouldBeLost(members[1]!, allowDowntime))!
+      assert.match(message, /the inventory does not list etcd4, etcd5/)
+      assert.match(adviceText(details.next), /git pull\n.*\n.*status.ts$/)
+    }
+  },
+)
 
 test('the restore is offered although a learner still reports its dead leader', async () => {
   const etcd3 = { status: { isLearner: true }, links: [] }

@@ -64,7 +64,7 @@ for (const [outcome, addresses] of Object.entries({
     )
   })
 
-test('no member is restarted or defragmented during a CORRUPT alarm', async () => {
+test('no member is restarted or defragmented during a CORRUPT alarm', slowTest(), async () => {
   const w = await probed()
   for (const alarm of ['alarm:CORRUPT ', 'memberID:3 alarm:CORRUPT ']) {
     w.database.otherAlarm = alarm
@@ -74,7 +74,7 @@ test('no member is restarted or defragmented during a CORRUPT alarm', async () =
   assert.deepEqual(w.log, [])
 })
 
-test('the last check of all.ts passes only if the cluster accepts writes', async () => {
+test('the last check of all.ts passes only if the cluster accepts writes', slowTest(), async () => {
   const w = await probed()
   const finish = () => w.run(async run => run.check('Writes', refusesWrites(await inspect(run.cluster))))
   const { probes } = w.counts

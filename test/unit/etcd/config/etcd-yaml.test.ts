@@ -193,7 +193,7 @@ test('etcd.config overrides defaults in place, and merges into TLS sections', ()
   assert.equal(parse(render(cluster({ config }), 'plain'))['peer-transport-security'], undefined)
 })
 
-test('every key written exists in the version it is written for', () => {
+test('every key written exists in the version it is written for', slowTest(), () => {
   for (const version of VERSIONS)
     for (const phase of TLS_PHASES)
       for (const key of Object.keys(parse(render(cluster({ version, walBase: '/w' }), phase))))

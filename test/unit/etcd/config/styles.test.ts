@@ -31,7 +31,7 @@ test('the three styles give etcd the same settings, in every version and phase',
     )
 })
 
-test('style and phase are read back from what was written', () => {
+test('style and phase are read back from what was written', slowTest(), () => {
   for (const style of STYLE_NAMES)
     for (const phase of TLS_PHASES)
       for (const version of VERSIONS) {
@@ -90,7 +90,7 @@ test('nested and differently spelled keys get their flag names', () => {
   })
 })
 
-test('in every style, only comments, order and bootstrap keys need no restart', () => {
+test('in every style, only comments, order and bootstrap keys need no restart', slowTest(), () => {
   for (const style of STYLE_NAMES) {
     const { path, effective } = STYLES[style]
     const text = (etcd: Partial<ClusterSpec['etcd']>, phase: TlsPhase = 'tls') =>

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { keepsLackingVotes } from '../../../../runbooks/etcd/health/election.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 
-test('the wait for an election uses the timeout of the members, not a pending edit', async t => {
+test('the wait for an election uses the timeout of the members, not a pending edit', slowTest(), async t => {
   let hasLeader = true
   const w = await started(withConfig('election-timeout: 5000'), {
     output: (_, script, { name }) =>

@@ -204,15 +204,19 @@ test(
   },
 )
 
-test('a user whose name etcdctl cannot take does not protect the other unlisted users', async () => {
-  const { w, etcd } = await site()
-  w.demo.access = TEAMS
-  await w.run(access)
-  for (const name of ['a\0b', 'b\uFFFDd', 'backdoor']) etcd.users.set(name, ['root'])
-  await assert.rejects(w.run(access, ['--revoke-unlisted']), { exit: 5, message: /a\?b and b\?d$/ })
-  assert.ok(!etcd.users.has('backdoor'))
-  assert.match(await found(w), /^fail (?!.*--revoke-unlisted).*docs\/certificates.md/s)
-})
+test(
+  'a user whose name etcdctl cannot take does not protect the other unlisted users',
+  slowTest(),
+  async () => {
+    const { w, etcd } = await site()
+    w.demo.access = TEAMS
+    await w.run(access)
+    for (const name of ['a\0b', 'b\uFFFDd', 'backdoor']) etcd.users.set(name, ['root'])
+    await assert.rejects(w.run(access, ['--revoke-unlisted']), { exit: 5, message: /a\?b and b\?d$/ })
+    assert.ok(!etcd.users.has('backdoor'))
+    assert.match(await found(w), /^fail (?!.*--revoke-unlisted).*docs\/certificates.md/s)
+  },
+)
 
 test(
   'a member whose settings have no revocation list is reported, although it has the file',
@@ -229,16 +233,20 @@ test(
   },
 )
 
-test('a role with a binary name is refused with the command that takes it from a client', async () => {
-  const { w, etcd } = await site()
-  w.demo.access = TEAMS
-  await w.run(access)
-  etcd.users.get('team-a')!.push('a\0b')
-  await assert.rejects(w.run(access), (error: Problem) => {
-    assert.match(JSON.stringify([error.exit, error.details?.next]), /^\[5,.*user delete team-a/)
-    return true
-  })
-  etcd.users.delete('team-a')
-  await w.run(access)
-  assert.deepEqual(etcd.users.get('team-a'), ['team-a'])
-})
+test(
+  'a role with a binary name is refused with the command that takes it from a client',
+  slowTest(),
+  async () => {
+    const { w, etcd } = await site()
+    w.demo.access = TEAMS
+    await w.run(access)
+    etcd.users.get('team-a')!.push('a\0b')
+    await assert.rejects(w.run(access), (error: Problem) => {
+      assert.match(JSON.stringify([error.exit, error.details?.next]), /^\[5,.*user delete team-a/)
+      return true
+    })
+    etcd.users.delete('team-a')
+    await w.run(access)
+    assert.deepEqual(etcd.users.get('team-a'), ['team-a'])
+  },
+)

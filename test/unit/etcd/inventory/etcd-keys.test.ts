@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import type { EtcdStyle } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { configProblems, keysOf } from '../../../../runbooks/etcd/inventory/etcd-keys.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { loaded, withMembers } from './helper.ts'
 
 const { etcd } = loaded(withMembers('a: 10.0.0.1'))[0]!
@@ -156,7 +157,7 @@ test('a value of the wrong type or size is refused in every style', () => {
   assert.equal(errorOf({ 'heartbeat-interval': 250, 'election-timeout': 1250 }), '')
 })
 
-test('random settings never make the check throw', async () => {
+test('random settings never make the check throw', slowTest(), async () => {
   const keys = fc.oneof(fc.string(), fc.constantFrom(...keysOf('3.6.14'), '__proto__', 'constructor'))
   const versions = fc.constantFrom('3.4.23', '3.5.33', '3.6.14', '3.7.4')
   const styles = fc.constantFrom<EtcdStyle>('file', 'env', 'flags')

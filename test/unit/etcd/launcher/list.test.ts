@@ -17,16 +17,20 @@ const zx = (words: string[], input = '', PATH = `${cwd}bin:${process.env.PATH}`)
 }
 const names = readdirSync(`${cwd}/runbooks`).filter(name => name.endsWith('.ts'))
 
-test('zx and zx --help list every runbook with its summary in 80 columns, all and status first', async () => {
-  const { status, stdout } = zx([])
-  assert.equal(status, 0)
-  assert.match(stdout, /^zx runbooks\/all\.ts .*\nzx runbooks\/status\.ts .*\nzx runbooks\/00-/)
-  assert.doesNotMatch(stdout, /.{81}/)
-  const lines = stdout.replace(/ +/g, ' ').split('\n')
-  for (const { name, summary } of await runbooks())
-    assert.ok(lines.includes(`zx runbooks/${name}.ts ${summary}`), name)
-  assert.deepEqual(zx(['--help']), { status, stdout, stderr: '' })
-})
+test(
+  'zx and zx --help list every runbook with its summary in 80 columns, all and status first',
+  slowTest(),
+  async () => {
+    const { status, stdout } = zx([])
+    assert.equal(status, 0)
+    assert.match(stdout, /^zx runbooks\/all\.ts .*\nzx runbooks\/status\.ts .*\nzx runbooks\/00-/)
+    assert.doesNotMatch(stdout, /.{81}/)
+    const lines = stdout.replace(/ +/g, ' ').split('\n')
+    for (const { name, summary } of await runbooks())
+      assert.ok(lines.includes(`zx runbooks/${name}.ts ${summary}`), name)
+    assert.deepEqual(zx(['--help']), { status, stdout, stderr: '' })
+  },
+)
 
 test('the list also fits 80 columns with a longer command than zx', () => {
   const { stdout } = zx([], '', dirname(process.execPath))
@@ -34,11 +38,11 @@ test('the list also fits 80 columns with a longer command than zx', () => {
   assert.doesNotMatch(stdout, /.{81}/)
 })
 
-test('zx --version prints the version of the runbooks', () => {
+test('zx --version prints the version of the runbooks', slowTest(), () => {
   for (const word of ['--version', 'version']) assert.equal(zx([word]).stdout, `${version()}\n`)
 })
 
-test('a script that does not exist is exit 2 with the one that was meant, and the list', () => {
+test('a script that does not exist is exit 2 with the one that was meant, and the list', slowTest(), () => {
   for (const wrong of ['runbooks/04-clustr.ts', 'clustr']) {
     const { status, stderr } = zx([wrong, '--yes'])
     assert.equal(status, 2)
@@ -58,13 +62,14 @@ test('a part of a name finds its runbook, and an unrelated word finds none', slo
     assert.equal(/mean:\nzx runbooks\/(.*)\.ts/.exec(zx([word]).stderr)?.[1], meant)
 })
 
-test('custom scripts run from standard input and from arguments', () => {
+test('custom scripts run from standard input and from arguments', slowTest(), () => {
   assert.equal(zx([], 'console.log(await $`echo hello`.text())').stdout, 'hello\n\n')
   assert.equal(zx(['-e', 'console.log(argv._)', 'a']).stdout, "[ 'a' ]\n")
 })
 
-test('the list ends quietly if its reader closes the pipe', () =>
-  assert.equal(spawnSync('bin/zx --help | true', { cwd, shell: true, encoding: 'utf8' }).stderr, ''))
+test('the list ends quietly if its reader closes the pipe', slowTest(), () =>
+  assert.equal(spawnSync('bin/zx --help | true', { cwd, shell: true, encoding: 'utf8' }).stderr, ''),
+)
 
 test('a name starts its runbook, and never a file or a directory with that name', slowTest(), () => {
   const here = temporaryFolder()

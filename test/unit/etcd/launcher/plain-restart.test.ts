@@ -99,29 +99,37 @@ for (const [slip, script] of Object.entries<Script>({
       })
   })
 
-test('a plain restart after restartEtcd is refused, also on the member that restarted last', async () => {
-  const w = await started()
-  const twice = own(async run => {
-    await run.restartEtcd([run.members[1]!])
-    await run.change('Roll', [run.members[1]!], restart)
-  })
-  await assert.rejects(w.run(twice), { exit: 5, message: /would stop etcd on etcd2/ })
-  assert.deepEqual(restarted(w), ['etcd2'])
-})
+test(
+  'a plain restart after restartEtcd is refused, also on the member that restarted last',
+  slowTest(),
+  async () => {
+    const w = await started()
+    const twice = own(async run => {
+      await run.restartEtcd([run.members[1]!])
+      await run.change('Roll', [run.members[1]!], restart)
+    })
+    await assert.rejects(w.run(twice), { exit: 5, message: /would stop etcd on etcd2/ })
+    assert.deepEqual(restarted(w), ['etcd2'])
+  },
+)
 
-test('an own runbook next to the numbered runbooks keeps the check if it has a docs page', async t => {
-  const url = new URL('../../../../runbooks/20-roll.ts', import.meta.url).href
-  const exists = t.mock.method(fs, 'existsSync', () => true)
-  syncBuiltinESMExports()
-  const documented = runbook({ url }, { title: 'Roll' }, run => run.change('Roll', run.members, restart))
-  exists.mock.restore()
-  syncBuiltinESMExports()
-  await assert.rejects((await started()).run(documented), { exit: 5, message: /would stop etcd/ })
-})
+test(
+  'an own runbook next to the numbered runbooks keeps the check if it has a docs page',
+  slowTest(),
+  async t => {
+    const url = new URL('../../../../runbooks/20-roll.ts', import.meta.url).href
+    const exists = t.mock.method(fs, 'existsSync', () => true)
+    syncBuiltinESMExports()
+    const documented = runbook({ url }, { title: 'Roll' }, run => run.change('Roll', run.members, restart))
+    exists.mock.restore()
+    syncBuiltinESMExports()
+    await assert.rejects((await started()).run(documented), { exit: 5, message: /would stop etcd/ })
+  },
+)
 
 const roll = own(run => run.restartEtcd())
 
-test('restartEtcd asks, and restarts one member at a time, the leader last', async () => {
+test('restartEtcd asks, and restarts one member at a time, the leader last', slowTest(), async () => {
   const w = await started()
   await w.run(roll)
   assert.deepEqual([restarted(w), w.counts.leastUp], [['etcd2', 'etcd3', 'etcd1'], 2])

@@ -73,7 +73,7 @@ test(
   },
 )
 
-test('a drain does not make a rolling restart read the members again', async () => {
+test('a drain does not make a rolling restart read the members again', slowTest(), async () => {
   const w = await balanced()
   await w.roll()
   const afterDrain = w.reads.flatMap((read, at) => (w.reads[at - 1] === 'drain' ? read : []))
@@ -92,14 +92,14 @@ test(
   },
 )
 
-test('the last member that HAProxy can use does not restart', async t => {
+test('the last member that HAProxy can use does not restart', slowTest(), async t => {
   const w = await balanced({ readsDown: Number.POSITIVE_INFINITY })
   skipWaits(t)
   await assert.rejects(w.roll(), { exit: 5, message: /^Not restarting etcd1: .* HAProxy on lb1/ })
   assert.deepEqual(w.actions()?.slice(6), [])
 })
 
-test('no member restarts while the statistics of a running HAProxy cannot be read', async () => {
+test('no member restarts while the statistics of a running HAProxy cannot be read', slowTest(), async () => {
   const w = await balanced()
   w.failing.add('statistics')
   await assert.rejects(w.roll(), { exit: 5, message: /statistics of HAProxy on lb1 cannot be read/ })
@@ -108,14 +108,14 @@ test('no member restarts while the statistics of a running HAProxy cannot be rea
   await w.roll()
 })
 
-test('the last member that HAProxy can use does not pause for a hash', async t => {
+test('the last member that HAProxy can use does not pause for a hash', slowTest(), async t => {
   const w = await balanced()
   for (const name of ['etcd1', 'etcd3']) w.down.set(name, Number.POSITIVE_INFINITY)
   skipWaits(t)
   await assert.rejects(w.run(maintenance, ['--compare']), { exit: 5, message: /^Not hashing etcd2: .* lb1/ })
 })
 
-test('a drain ends after a rollback', async () => {
+test('a drain ends after a rollback', slowTest(), async () => {
   const w = await balanced()
   w.failing.add('etcd2')
   await assert.rejects(w.roll(), /etcd2 did not accept/)
@@ -138,7 +138,7 @@ test('the next run ends the drain of a run that was killed at any command', slow
   }
 })
 
-test('--compare hashes one drained member at a time', async () => {
+test('--compare hashes one drained member at a time', slowTest(), async () => {
   const seen: string[] = []
   const hashOf = (name: string): string => {
     seen.push(`${name}: ${[...w.drained]}`)
@@ -157,7 +157,7 @@ test('--compare hashes one drained member at a time', async () => {
   ])
 })
 
-test('a drain that cannot end does not hide the first error', async () => {
+test('a drain that cannot end does not hide the first error', slowTest(), async () => {
   const w = await balanced({ hashOf: () => undefined! })
   w.failing.add('lb1')
   await assert.rejects(w.run(maintenance, ['--compare']), /A command failed on etcd2/)

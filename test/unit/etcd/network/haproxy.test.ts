@@ -11,6 +11,7 @@ import { backendsDown } from '../../../../runbooks/etcd/network/haproxy.ts'
 import { haproxyValues } from '../../../../runbooks/etcd/network/haproxy-config.ts'
 import { otherProxies } from '../../../../runbooks/etcd/network/other-services.ts'
 import { cluster, member } from '../../simulation/cluster-spec.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { type Answers, answering, hasCheckCertificate, inventory, withoutTls } from './fixture.ts'
 
@@ -74,7 +75,7 @@ test('health checks use plain HTTP while a member has no TLS', async () => {
   assert.doesNotMatch(await configured({ ...TLS, ...withoutTls('etcd2') }), /ssl/)
 })
 
-test('the health path works on the oldest running version, and ignores NOSPACE', async () => {
+test('the health path works on the oldest running version, and ignores NOSPACE', slowTest(), async () => {
   const page = async (version: string, running = version) =>
     / GET uri (\S+)$/m.exec(
       await configured(

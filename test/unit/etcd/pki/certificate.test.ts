@@ -13,6 +13,7 @@ import {
 import { issue, serialAndDates, signCertificate } from '../../../../runbooks/etcd/pki/issue.ts'
 import { algorithmOf, type KeyPair, newKey } from '../../../../runbooks/etcd/pki/keys.ts'
 import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { authority, later, NOW, spec } from './fixtures.ts'
 import { certificateFolder, openssl } from './openssl.ts'
 
@@ -160,7 +161,7 @@ test('a name that no certificate can carry is bad usage', () => {
     assert.throws(() => san(name), { exit: 2, message: new RegExp(name) })
 })
 
-test('any names survive a round trip through a certificate', async () => {
+test('any names survive a round trip through a certificate', slowTest(), async () => {
   const name = fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6())
   await fc.assert(
     fc.property(fc.array(name, { maxLength: 12 }), async names => {

@@ -220,7 +220,7 @@ describe('a company CA', needs('openssl'), () => {
     await assert.rejects(warningsOf(demo), /expired on/)
   })
 
-  test('a CA is loaded next to a CA with a type of key that Node cannot read', () => {
+  test('a CA is loaded next to a CA with a type of key that Node cannot read', slowTest(), () => {
     company.ca('other', { subject: '/CN=Other root', key: 'rsa:2048' })
     const { raw } = new X509Certificate(pem('other'))
     const RSA = '06092a864886f70d010101'

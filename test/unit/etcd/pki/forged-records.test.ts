@@ -8,6 +8,7 @@ import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts
 import { encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { serialAndDates, signCertificate } from '../../../../runbooks/etcd/pki/issue.ts'
 import { localRecord, parseRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { runningCluster } from './running-cluster.ts'
 
 const lines = (count: number, line: (serial: string) => string) =>
@@ -43,7 +44,7 @@ test('an oversized serial number on a load balancer reaches no member', async ()
   assert.ok(!w.state().includes(serial))
 })
 
-test('a member that floods its record is named, and nothing is copied from it', async () => {
+test('a member that floods its record is named, and nothing is copied from it', slowTest(), async () => {
   const { w, demo } = await runningCluster()
   const before = localRecord(demo)
   w.write('etcd2', certificateRecord.member, `${HEADER}\n${lines(30_000, serial => `a b ${serial} local`)}`)
@@ -51,11 +52,15 @@ test('a member that floods its record is named, and nothing is copied from it', 
   assert.deepEqual([localRecord(demo), w.log], [before, []])
 })
 
-test('--accept-record does not accept the certificate of a member as that of a client', async () => {
-  const { w, demo } = await runningCluster()
-  const { files } = w.machines.get(demo.members[2]!.machine)!
-  const { serial } = inspectCertificate(files.get(pair('client').certificate)!.text!)!
-  w.write('etcd3', certificateRecord.member, `${HEADER}\nclient:team ${serial}\n`)
-  await assert.rejects(w.run(pki, ['--accept-record']), { exit: 5 })
-  assert.ok(localRecord(demo).every(({ kind }) => kind !== 'client'))
-})
+test(
+  '--accept-record does not accept the certificate of a member as that of a client',
+  slowTest(),
+  async () => {
+    const { w, demo } = await runningCluster()
+    const { files } = w.machines.get(demo.members[2]!.machine)!
+    const { serial } = inspectCertificate(files.get(pair('client').certificate)!.text!)!
+    w.write('etcd3', certificateRecord.member, `${HEADER}\nclient:team ${serial}\n`)
+    await assert.rejects(w.run(pki, ['--accept-record']), { exit: 5 })
+    assert.ok(localRecord(demo).every(({ kind }) => kind !== 'client'))
+  },
+)

@@ -6,6 +6,7 @@ import { configFile, pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { writable } from '../../simulation/writable.ts'
 import { authority, spec } from './fixtures.ts'
 import { runningCluster } from './running-cluster.ts'
@@ -13,7 +14,7 @@ import { runningCluster } from './running-cluster.ts'
 const NAMES = ['login.example.com', '*.example.com', 'etcd1', '10.0.0.11']
 const PEER = pair('peer').certificate
 
-test('a member gets no name that it only claims, whichever certificate it shows', async () => {
+test('a member gets no name that it only claims, whichever certificate it shows', slowTest(), async () => {
   const { w, demo } = await runningCluster()
   const [first, , third] = [...w.machines.values()]
   const own = await ensureCa(writable(demo), 'peer', new Date())

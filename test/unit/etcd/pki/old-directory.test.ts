@@ -36,6 +36,7 @@ import { revokeRemovedLoadBalancers } from '../../../../runbooks/tasks/07-haprox
 import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
 import type { simulate } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { writable } from '../../simulation/writable.ts'
 import { site, TEAMS } from '../clients/site.ts'
@@ -69,7 +70,7 @@ const CONNECTED = {
   output: (_: unknown, script: string) => (script.startsWith('connected') ? '10.0.0.99:1' : undefined),
 }
 
-test('a copy from any earlier stage of a rotation is refused', async () => {
+test('a copy from any earlier stage of a rotation is refused', slowTest(), async () => {
   const { w, demo } = await runningCluster(CONNECTED)
   const before = clone(demo)
   await addNextCa(writable(demo), 'client')
@@ -87,7 +88,7 @@ test('a copy from any earlier stage of a rotation is refused', async () => {
   assert.equal(await w.run(pki, [], clone(demo)), 0)
 })
 
-test('status warns about an old copy, but not about a current or a missing one', async () => {
+test('status warns about an old copy, but not about a current or a missing one', slowTest(), async () => {
   const { w, demo } = await runningCluster(CONNECTED)
   const warningOf = async (copy: ClusterSpec) => {
     let message: string | undefined
@@ -105,7 +106,7 @@ test('status warns about an old copy, but not about a current or a missing one',
   assert.equal(await warningOf(before), undefined)
 })
 
-test('an old CA file in a current directory does not retire the new CA', async () => {
+test('an old CA file in a current directory does not retire the new CA', slowTest(), async () => {
   const { w, demo } = await runningCluster(CONNECTED)
   const before = clone(demo)
   await w.run(rotate, ['--ca', 'client'])
@@ -113,30 +114,34 @@ test('an old CA file in a current directory does not retire the new CA', async (
   await isRefused(w, before, /unknown CA/)
 })
 
-test('an external CA is removed only by a directory that has had it, and can be added again', async () => {
-  const { w, demo, folder } = await runningCluster()
-  const before = clone(demo)
-  const { files, certificate } = await ensureCa(
-    writable(cluster(join(folder, 'other'))),
-    'client',
-    new Date(),
-  )
-  const both = join(folder, 'both.crt')
-  writeFileSync(both, readFileSync(caPaths(demo, 'client').certificate, 'utf8') + certificate)
-  const using = (spec: ClusterSpec, certificate: string, key = files.key) => ({
-    ...spec,
-    pki: { ...spec.pki, clientCa: { certificate, key } },
-  })
-  await w.run(pki, [], using(demo, both))
-  const old = caPaths(before, 'client')
-  await isRefused(w, using(before, old.certificate, old.key), /unknown CA/)
+test(
+  'an external CA is removed only by a directory that has had it, and can be added again',
+  slowTest(),
+  async () => {
+    const { w, demo, folder } = await runningCluster()
+    const before = clone(demo)
+    const { files, certificate } = await ensureCa(
+      writable(cluster(join(folder, 'other'))),
+      'client',
+      new Date(),
+    )
+    const both = join(folder, 'both.crt')
+    writeFileSync(both, readFileSync(caPaths(demo, 'client').certificate, 'utf8') + certificate)
+    const using = (spec: ClusterSpec, certificate: string, key = files.key) => ({
+      ...spec,
+      pki: { ...spec.pki, clientCa: { certificate, key } },
+    })
+    await w.run(pki, [], using(demo, both))
+    const old = caPaths(before, 'client')
+    await isRefused(w, using(before, old.certificate, old.key), /unknown CA/)
 
-  const halfway = clone(demo)
-  await w.run(pki, [], using(demo, files.certificate))
-  await isRefused(w, using(halfway, both), /removal of the old client CA/)
-  assert.ok(await w.run(pki, [], using(demo, both)))
-  assert.equal(await w.run(pki, [], using(halfway, both)), 0)
-})
+    const halfway = clone(demo)
+    await w.run(pki, [], using(demo, files.certificate))
+    await isRefused(w, using(halfway, both), /removal of the old client CA/)
+    assert.ok(await w.run(pki, [], using(demo, both)))
+    assert.equal(await w.run(pki, [], using(halfway, both)), 0)
+  },
+)
 
 const CRM = { crm: TEAMS.reports }
 
@@ -155,27 +160,31 @@ test('a client that a colleague added is revoked only after the record is accept
   await isRefused(w, demo, /revocation of the client crm/, access)
 })
 
-test('no runbook uses a copy that lacks a revocation, also if the members have no record yet', async () => {
-  const { w, demo } = await site()
-  await w.run(access)
-  const copy = clone(demo)
-  await w.run(access, [], { ...demo, access: { reports: TEAMS.reports } })
-  await isRefused(w, copy, /revocation of the client team-a/, access)
+test(
+  'no runbook uses a copy that lacks a revocation, also if the members have no record yet',
+  slowTest(),
+  async () => {
+    const { w, demo } = await site()
+    await w.run(access)
+    const copy = clone(demo)
+    await w.run(access, [], { ...demo, access: { reports: TEAMS.reports } })
+    await isRefused(w, copy, /revocation of the client team-a/, access)
 
-  for (const { files } of w.machines.values()) files.delete(certificateRecord.member)
-  rmSync(join(copy.pki.directory, 'serials'))
-  await isRefused(w, copy, /revocation of the client team-a/, access)
+    for (const { files } of w.machines.values()) files.delete(certificateRecord.member)
+    rmSync(join(copy.pki.directory, 'serials'))
+    await isRefused(w, copy, /revocation of the client team-a/, access)
 
-  rmSync(join(copy.pki.directory, 'access', 'team-a', 'README.md'))
-  for (const runbook of [tls, haproxy, upgrade, monitoring]) await isRefused(w, copy, /team-a/, runbook)
-  await w.run(install)
-  await isRefused(w, copy, /team-a/, settings)
+    rmSync(join(copy.pki.directory, 'access', 'team-a', 'README.md'))
+    for (const runbook of [tls, haproxy, upgrade, monitoring]) await isRefused(w, copy, /team-a/, runbook)
+    await w.run(install)
+    await isRefused(w, copy, /team-a/, settings)
 
-  const elsewhere = { repository: 'rest:a', passwordFile: '/none', keepDaily: 1, prune: true }
-  const withRestic = { ...copy, backup: { ...copy.backup, elsewhere: { ...elsewhere, pki: elsewhere } } }
-  for (const runbook of [backup, (run => backUpPki(run)) as Runbook['script']])
-    await isRefused(w, withRestic, /team-a/, runbook)
-})
+    const elsewhere = { repository: 'rest:a', passwordFile: '/none', keepDaily: 1, prune: true }
+    const withRestic = { ...copy, backup: { ...copy.backup, elsewhere: { ...elsewhere, pki: elsewhere } } }
+    for (const runbook of [backup, (run => backUpPki(run)) as Runbook['script']])
+      await isRefused(w, withRestic, /team-a/, runbook)
+  },
+)
 
 test('a client is revoked although its folder was deleted', async () => {
   const { w, demo, directory, revoked, fileOf } = await site()
@@ -234,59 +243,71 @@ test('a removed load balancer is revoked from a copy that knows it, and an old c
   await isRefused(w, demo, /revocation of the load balancer lb1/)
 })
 
-test('a replaced load balancer is revoked, but not one that was renewed or is unreachable', async () => {
-  const { w, demo, lb, serial, revoked } = await withLoadBalancer()
-  const copy = clone(demo)
-  const old = [serial()]
-  lb.files.delete(`${balancerSsl.pairDirectory}/tls.crt`)
-  await w.run(pki)
-  old.push(serial())
-  assert.equal(await w.run(pki, [], copy), 0, 'a renewal leaves other copies current')
-  const revoke = (...words: string[]) => w.run(revokeRemovedLoadBalancers, words)
-  assert.equal(await revoke(), 0)
-  w.switchOff(demo.loadBalancers[0]!.machine)
-  assert.equal(await revoke('--limit', 'etcd1'), 0)
-  w.switchOn(demo.loadBalancers[0]!.machine)
-
-  lb.files.clear()
-  await w.run(pki)
-  await revoke()
-  assert.deepEqual(revoked(), old.sort())
-})
-
-test('a wrong CA file next to certificates of this pki/ is not blamed on pki/, and 05-pki repairs it', async () => {
-  for (const [kind, host, path] of [
-    ['peer', 'etcd2', peerCaFile],
-    ['client', 'etcd2', clientCaFile],
-    ['client', 'lb1', balancerSsl.ca],
-  ] as const) {
-    const { w, demo, folder } = await runningCluster({ loadBalancer: true })
-    const { files } = w.machines.get(hostsOf(demo).find(({ name }) => name === host)!.machine)!
-    const { certificate } = await ensureCa(writable(cluster(join(folder, 'other'))), kind, new Date())
-    w.write(host, path, certificate)
-    const { exit, details }: Problem = await w.run(settings).catch(error => error)
-    assert.equal(exit, 5)
-    assert.match(adviceText(details.next), new RegExp(`mv -bT ${path} ${path}.wrong.*05-pki.ts$`, 's'))
-
-    files.delete(path)
+test(
+  'a replaced load balancer is revoked, but not one that was renewed or is unreachable',
+  slowTest(),
+  async () => {
+    const { w, demo, lb, serial, revoked } = await withLoadBalancer()
+    const copy = clone(demo)
+    const old = [serial()]
+    lb.files.delete(`${balancerSsl.pairDirectory}/tls.crt`)
     await w.run(pki)
-    assert.equal(await w.run(pki), 0)
-  }
-})
+    old.push(serial())
+    assert.equal(await w.run(pki, [], copy), 0, 'a renewal leaves other copies current')
+    const revoke = (...words: string[]) => w.run(revokeRemovedLoadBalancers, words)
+    assert.equal(await revoke(), 0)
+    w.switchOff(demo.loadBalancers[0]!.machine)
+    assert.equal(await revoke('--limit', 'etcd1'), 0)
+    w.switchOn(demo.loadBalancers[0]!.machine)
 
-test('the CA file of a host stays if its certificates are from another pki/', async () => {
+    lb.files.clear()
+    await w.run(pki)
+    await revoke()
+    assert.deepEqual(revoked(), old.sort())
+  },
+)
+
+test(
+  'a wrong CA file next to certificates of this pki/ is not blamed on pki/, and 05-pki repairs it',
+  slowTest(),
+  async () => {
+    for (const [kind, host, path] of [
+      ['peer', 'etcd2', peerCaFile],
+      ['client', 'etcd2', clientCaFile],
+      ['client', 'lb1', balancerSsl.ca],
+    ] as const) {
+      const { w, demo, folder } = await runningCluster({ loadBalancer: true })
+      const { files } = w.machines.get(hostsOf(demo).find(({ name }) => name === host)!.machine)!
+      const { certificate } = await ensureCa(writable(cluster(join(folder, 'other'))), kind, new Date())
+      w.write(host, path, certificate)
+      const { exit, details }: Problem = await w.run(settings).catch(error => error)
+      assert.equal(exit, 5)
+      assert.match(adviceText(details.next), new RegExp(`mv -bT ${path} ${path}.wrong.*05-pki.ts$`, 's'))
+
+      files.delete(path)
+      await w.run(pki)
+      assert.equal(await w.run(pki), 0)
+    }
+  },
+)
+
+test('the CA file of a host stays if its certificates are from another pki/', slowTest(), async () => {
   const [{ w }, { demo }] = [await runningCluster(), await runningCluster()]
   const { details }: Problem = await w.run(pki, [], demo).catch(error => error)
   assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)
 })
 
-test('the CA file of a host stays if neither that CA nor this pki/ has signed its certificates', async () => {
-  const [{ w, folder }, { demo }] = [await runningCluster(), await runningCluster()]
-  const { certificate } = await ensureCa(writable(cluster(join(folder, 'other'))), 'client', new Date())
-  w.write('etcd1', clientCaFile, certificate)
-  const { details }: Problem = await w.run(pki, [], demo).catch(error => error)
-  assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)
-})
+test(
+  'the CA file of a host stays if neither that CA nor this pki/ has signed its certificates',
+  slowTest(),
+  async () => {
+    const [{ w, folder }, { demo }] = [await runningCluster(), await runningCluster()]
+    const { certificate } = await ensureCa(writable(cluster(join(folder, 'other'))), 'client', new Date())
+    w.write('etcd1', clientCaFile, certificate)
+    const { details }: Problem = await w.run(pki, [], demo).catch(error => error)
+    assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)
+  },
+)
 
 test('the CA file of a host stays if it has a renewed CA with the same key', needs('openssl'), async () => {
   const { w, demo } = await runningCluster()
@@ -297,7 +318,7 @@ test('the CA file of a host stays if it has a renewed CA with the same key', nee
   assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)
 })
 
-test('a pki/ that cannot be read is not reported as lost', async () => {
+test('a pki/ that cannot be read is not reported as lost', slowTest(), async () => {
   const { w, demo } = await runningCluster()
   const copy = clone(demo)
   // Root ignores permissions, but not a link to itself.

@@ -18,7 +18,7 @@ import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { writable } from '../../simulation/writable.ts'
 import { authority, cluster, memberWith, NOW, spec, uploadsOf } from './fixtures.ts'
 
-test('a CRL has the format that openssl and etcd read, and can be parsed again', () => {
+test('a CRL has the format that openssl and etcd read, and can be parsed again', slowTest(), () => {
   // openssl crl -inform DER -text: Version 2, Serial Number: 80AB
   const one =
     '30493038020101300a06082a8648ce3d0403023000170d3236303130313030303030305a3016301402030080ab170d3236303130313030303030305a300a06082a8648ce3d040302030100'

@@ -7,6 +7,7 @@ import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import { certificateRecord } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { formatRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { saveRevocations } from '../../../../runbooks/etcd/pki/revocation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { runningCluster } from './running-cluster.ts'
 
 const UNKNOWN = ['proxy:edge 7A01\n', 'client:shop 7A02 suspended\n', '# a note\n']
@@ -21,7 +22,7 @@ test('the records in pki/ keep their unknown lines', async () => {
   for (const path of paths) assert.deepEqual(unknownIn(readFileSync(path, 'utf8')), UNKNOWN, path)
 })
 
-test('the record on a host keeps its unknown lines, and no other host gets them', async () => {
+test('the record on a host keeps its unknown lines, and no other host gets them', slowTest(), async () => {
   const { w, demo } = await runningCluster()
   const records = () =>
     demo.members.map(({ machine }) => w.machines.get(machine)!.files.get(certificateRecord.member)!.text)

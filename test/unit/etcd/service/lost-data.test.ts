@@ -11,6 +11,7 @@ import { mustJoinFirst } from '../../../../runbooks/etcd/health/recovery.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { CHAIN, PLAINTEXT, started } from '../../simulation/started.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { loaded, withLines } from '../inventory/helper.ts'
@@ -49,7 +50,7 @@ const running = async ({ backups = false, inventory = demo } = {}) => {
   }
 }
 
-test('after all disks are lost, the hosts alone prevent a bootstrap', async () => {
+test('after all disks are lost, the hosts alone prevent a bootstrap', slowTest(), async () => {
   for (const backups of [true, false]) {
     const w = await running({ backups })
     w.loseDisks(...ALL)
@@ -58,20 +59,20 @@ test('after all disks are lost, the hosts alone prevent a bootstrap', async () =
   }
 })
 
-test('after all hosts are reinstalled, the local record prevents a bootstrap', async () => {
+test('after all hosts are reinstalled, the local record prevents a bootstrap', slowTest(), async () => {
   const w = await running()
   ALL.forEach(w.wipe)
   await w.refuses(/--snapshot FILE --set-up/, [], [bootstrap])
   await w.refuses(/--snapshot FILE/)
 })
 
-test('one reinstalled host leads straight to 11-members', async () => {
+test('one reinstalled host leads straight to 11-members', slowTest(), async () => {
   const w = await running()
   w.wipe('etcd2')
   await w.refuses(/:\nzx runbooks\/11-members.ts$/, [], [bootstrap])
 })
 
-test('a stopped majority can be started without the empty member', async () => {
+test('a stopped majority can be started without the empty member', slowTest(), async () => {
   const w = await running()
   w.loseDisks('etcd2')
   w.machine('etcd3').runs = false
@@ -83,14 +84,18 @@ test('a stopped majority can be started without the empty member', async () => {
   )
 })
 
-test('a dry run refuses lost data too, although it has planned the data directories', async () => {
-  for (const lost of [ALL, ['etcd1', 'etcd2']]) {
-    const w = await running()
-    w.loseDisks(...lost)
-    w.machine('etcd3').runs = false
-    await w.refuses(/09-restore/, ['--dry-run'])
-  }
-})
+test(
+  'a dry run refuses lost data too, although it has planned the data directories',
+  slowTest(),
+  async () => {
+    for (const lost of [ALL, ['etcd1', 'etcd2']]) {
+      const w = await running()
+      w.loseDisks(...lost)
+      w.machine('etcd3').runs = false
+      await w.refuses(/09-restore/, ['--dry-run'])
+    }
+  },
+)
 
 test('--new-cluster does not bypass a survivor, reachable or not', async () => {
   const w = await running()

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { edited, lose } from '../../runbooks/promises/fixture.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 
 const ASKS_OTHERS = /etcd2: wait_joined .* https?:..10.0.0.11:2379,https?:..10.0.0.13:2379$/m
@@ -19,7 +20,7 @@ for (const [when, stopped] of [
     assert.match(w.log.join('\n'), ASKS_OTHERS)
   })
 
-test('the wait for a new member can ask the other members', async () => {
+test('the wait for a new member can ask the other members', slowTest(), async () => {
   const w = restorable(3)
   lose(w, 'etcd2')
   await w.join()

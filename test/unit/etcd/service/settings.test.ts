@@ -45,7 +45,7 @@ const due = (of: ClusterSpec, disk: Disk, phase: TlsPhase, rest: Answers = {}) =
   asked(of, [{ ...seen(disk), ...rest }], ({ members }) =>
     compare(members[0]!, settingsAndUnit(members[0]!, phase)),
   )
-test('etcd can start after every write of a style change', async () => {
+test('etcd can start after every write of a style change', slowTest(), async () => {
   for (const from of STYLE_NAMES)
     for (const to of STYLE_NAMES)
       for (const phase of ['plain', 'tls'] as const) {

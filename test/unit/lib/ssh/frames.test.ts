@@ -4,6 +4,7 @@ import { existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { installed } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { farShell } from './far-shell.ts'
 
@@ -56,7 +57,7 @@ test('of a flood on stderr the start and the end are kept', async t => {
   assert.match(stderr, /xlast\n$/)
 })
 
-test('a script that times out exits with 124, and the shell continues', async t => {
+test('a script that times out exits with 124, and the shell continues', slowTest(), async t => {
   const shell = farShell(t, temporaryFolder())
   const late = await shell.run('echo started; sleep 60', 3)
   assert.equal(late.code, 124)

@@ -3,6 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { installed } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { farShell } from './far-shell.ts'
 
@@ -35,7 +36,7 @@ for (const command of shells)
     assert.equal((await farShell(t, folder).lock('next')).code, 0)
   })
 
-test('heartbeats keep the shell beyond its beat', async t => {
+test('heartbeats keep the shell beyond its beat', slowTest(), async t => {
   const shell = farShell(t, temporaryFolder(), { beat: 4 })
   const heart = setInterval(() => shell.send('ping\n'), 100)
   t.after(() => clearInterval(heart))

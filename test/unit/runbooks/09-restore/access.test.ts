@@ -61,18 +61,22 @@ const withOldRights = () =>
     passwords.set('root', 'old').set('web', 'old')
   })
 
-test('a restore switches authentication on again, with one question and without a change in pki/', async () => {
-  for (const isDown of [false, true]) {
-    const w = await withClients(ACCESS)
-    if (isDown) stopAll(w)
-    const before = filesOfPki(w)
-    await w.restore(RESTORE)
-    assertApplied(w)
-    assert.deepEqual([w.asked.length, filesOfPki(w)], [1, before])
-    assert.doesNotMatch(adviceText(w.next()), /13-client-access/)
-    assert.match(w.log.join(), /auth enable.*close_connections.*alarm disarm/)
-  }
-})
+test(
+  'a restore switches authentication on again, with one question and without a change in pki/',
+  slowTest(),
+  async () => {
+    for (const isDown of [false, true]) {
+      const w = await withClients(ACCESS)
+      if (isDown) stopAll(w)
+      const before = filesOfPki(w)
+      await w.restore(RESTORE)
+      assertApplied(w)
+      assert.deepEqual([w.asked.length, filesOfPki(w)], [1, before])
+      assert.doesNotMatch(adviceText(w.next()), /13-client-access/)
+      assert.match(w.log.join(), /auth enable.*close_connections.*alarm disarm/)
+    }
+  },
+)
 
 for (const words of [RESTORE, ['--from-survivor'], ['--from-survivor', '--without', 'etcd2,etcd3']])
   test(
@@ -169,7 +173,7 @@ test('a user that only the snapshot has fails the run', async () => {
   assert.ok(w.etcd.on)
 })
 
-test('without access, authentication stays as it was before the restore', async () => {
+test('without access, authentication stays as it was before the restore', slowTest(), async () => {
   for (const wasOn of [true, false]) {
     const w = await withClients(undefined)
     w.etcd.on = wasOn
@@ -188,7 +192,7 @@ test('without access and without a running member, a restore says that authentic
   assert.match(JSON.stringify(w.events), /Authentication is off.*13-client-access/)
 })
 
-test('a restore that switches authentication against the inventory fails', async () => {
+test('a restore that switches authentication against the inventory fails', slowTest(), async () => {
   const off = await withOldRights()
   off.cluster.authentication = off.etcd.on = false
   assert.match(await undone(off), /authentication: false.*auth disable/s)

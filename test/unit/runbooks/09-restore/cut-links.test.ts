@@ -50,20 +50,24 @@ test('a link that fails during the question stops no member', async () => {
   assert.ok(hosts.nodes.every(hosts.runs))
 })
 
-test('a link that fails after the stop is named, and does not keep the majority down', async () => {
-  const hosts = await withBackup()
-  const [first, , third] = hosts.nodes
-  const others = hosts.nodes.slice(0, 2)
-  const site = siteOf(hosts)
-  // The restored data has a revision bump.
-  third!.blocks.has = peer => others.includes(peer) && Boolean(hosts.dataOf(first!)?.bump)
-  for (const words of [['--snapshot', 'latest'], []]) {
-    const error = await site.run('09-restore', words)
-    assert.match(String(error?.message), CUT)
-    assert.match(adviceText(error!.next), /nft list ruleset.*resume:.*09-restore/s)
-    assert.ok(others.every(hosts.commits))
-  }
-  third!.blocks = new Set()
-  assert.ifError(await site.run('09-restore', []))
-  assertRecovered(hosts, 10, ['09-restore'])
-})
+test(
+  'a link that fails after the stop is named, and does not keep the majority down',
+  slowTest(),
+  async () => {
+    const hosts = await withBackup()
+    const [first, , third] = hosts.nodes
+    const others = hosts.nodes.slice(0, 2)
+    const site = siteOf(hosts)
+    // The restored data has a revision bump.
+    third!.blocks.has = peer => others.includes(peer) && Boolean(hosts.dataOf(first!)?.bump)
+    for (const words of [['--snapshot', 'latest'], []]) {
+      const error = await site.run('09-restore', words)
+      assert.match(String(error?.message), CUT)
+      assert.match(adviceText(error!.next), /nft list ruleset.*resume:.*09-restore/s)
+      assert.ok(others.every(hosts.commits))
+    }
+    third!.blocks = new Set()
+    assert.ifError(await site.run('09-restore', []))
+    assertRecovered(hosts, 10, ['09-restore'])
+  },
+)

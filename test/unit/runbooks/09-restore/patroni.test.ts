@@ -45,20 +45,24 @@ const ORDER =
   /only on its last primary.*systemctl restart patroni.*at most 2 minutes.*leader.*patronictl list.*Only when it leads.*systemctl start patroni/
 const CONDITIONAL = /Ignore this if no Patroni/
 
-test('after a restore, the last primary must lead before Patroni starts on another node', async () => {
-  const clusters = {
-    'authentication on': await withClients(CLIENTS, ({ etcd }) => Object.assign(etcd, { on: true })),
-    'authentication off': await withClients(CLIENTS),
-    'keys only before the restore': adopted(/^old/),
-    'keys only in the snapshot': adopted(/^restored/),
-  }
-  for (const [name, w] of Object.entries(clusters)) {
-    const events = await eventsOf(w)
-    assert.match(events, ORDER, name)
-    assert.doesNotMatch(events, CONDITIONAL, name)
-    assert.doesNotMatch(await eventsOf(w), /patroni/i, 'the snapshot is already restored')
-  }
-})
+test(
+  'after a restore, the last primary must lead before Patroni starts on another node',
+  slowTest(),
+  async () => {
+    const clusters = {
+      'authentication on': await withClients(CLIENTS, ({ etcd }) => Object.assign(etcd, { on: true })),
+      'authentication off': await withClients(CLIENTS),
+      'keys only before the restore': adopted(/^old/),
+      'keys only in the snapshot': adopted(/^restored/),
+    }
+    for (const [name, w] of Object.entries(clusters)) {
+      const events = await eventsOf(w)
+      assert.match(events, ORDER, name)
+      assert.doesNotMatch(events, CONDITIONAL, name)
+      assert.doesNotMatch(await eventsOf(w), /patroni/i, 'the snapshot is already restored')
+    }
+  },
+)
 
 test(
   'a restore names Patroni unless the keys show that Patroni does not use the cluster',
@@ -230,11 +234,15 @@ test('the last screen of a restore has the machines that must stay off, and ends
   assert.doesNotMatch(screen, /Restart Patroni now.*runbooks\//)
 })
 
-test('after a restore on new machines, Patroni gets the new addresses before its restart', async () => {
-  const NEW_ADDRESSES = /first write them under etcd3.hosts.*systemctl restart patroni/
-  assert.match(await eventsOf(await withClients(CLIENTS), [...RESTORE, '--set-up']), NEW_ADDRESSES)
-  assert.doesNotMatch(await eventsOf(await withClients(CLIENTS)), NEW_ADDRESSES)
-})
+test(
+  'after a restore on new machines, Patroni gets the new addresses before its restart',
+  slowTest(),
+  async () => {
+    const NEW_ADDRESSES = /first write them under etcd3.hosts.*systemctl restart patroni/
+    assert.match(await eventsOf(await withClients(CLIENTS), [...RESTORE, '--set-up']), NEW_ADDRESSES)
+    assert.doesNotMatch(await eventsOf(await withClients(CLIENTS)), NEW_ADDRESSES)
+  },
+)
 
 const node = (host: number, role: string, more = {}) => ({
   [`/db/main/members/pg${host}`]: {
@@ -254,7 +262,7 @@ const withNodes = async (...nodes: object[]) => {
 }
 const PRIMARY = node(1, 'primary')
 
-test('a running replica refuses a restore before its question, also in a dry run', async () => {
+test('a running replica refuses a restore before its question, also in a dry run', slowTest(), async () => {
   for (const replica of [{}, { state: 'streaming' }, { state: 'stopped', pause: true }])
     for (const words of [RESTORE, [...RESTORE, '--dry-run']]) {
       const w = await withNodes(PRIMARY, node(2, 'replica', replica))
@@ -305,15 +313,19 @@ test('if a replica may run, the restore keeps the old keys, and prints all steps
   }
 })
 
-test('the nodes in the restored keys neither block a resumed restore nor count as checked', async () => {
-  for (const restored of [{}, node(2, 'replica')]) {
-    const w = await withNodes(PRIMARY)
-    w.onRequest(() => w.log.some(line => line.includes('alarm disarm')) && w.killAfter(0))
-    await assert.rejects(w.restore(RESTORE))
-    w.onRequest(() => {})
-    w.killAfter(Number.POSITIVE_INFINITY)
-    Object.assign(w.scan.keys, restored)
-    assert.match(await eventsOf(w, []), /for key in/)
-    assert.deepEqual(w.deleted, [])
-  }
-})
+test(
+  'the nodes in the restored keys neither block a resumed restore nor count as checked',
+  slowTest(),
+  async () => {
+    for (const restored of [{}, node(2, 'replica')]) {
+      const w = await withNodes(PRIMARY)
+      w.onRequest(() => w.log.some(line => line.includes('alarm disarm')) && w.killAfter(0))
+      await assert.rejects(w.restore(RESTORE))
+      w.onRequest(() => {})
+      w.killAfter(Number.POSITIVE_INFINITY)
+      Object.assign(w.scan.keys, restored)
+      assert.match(await eventsOf(w, []), /for key in/)
+      assert.deepEqual(w.deleted, [])
+    }
+  },
+)

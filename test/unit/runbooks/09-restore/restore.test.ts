@@ -124,8 +124,9 @@ test(
   },
 )
 
-test('a restore resumes after a kill at any command, also after a reboot', () =>
-  killedAnywhere(async () => restorable(), RESTORE))
+test('a restore resumes after a kill at any command, also after a reboot', slowTest(), () =>
+  killedAnywhere(async () => restorable(), RESTORE),
+)
 
 test('a restore that is interrupted twice never takes old data for restored data', async () => {
   const w = restorable()
@@ -222,7 +223,7 @@ test(
   },
 )
 
-test('quitting at any step with --confirm stops the restore there', async () => {
+test('quitting at any step with --confirm stops the restore there', slowTest(), async () => {
   const planned = restorable()
   await planned.restore([...RESTORE, '--dry-run'])
   for (const step of planned.events) {
@@ -233,21 +234,25 @@ test('quitting at any step with --confirm stops the restore there', async () => 
   }
 })
 
-test('no member stops if the prepared data is lost or outdated while the question is open', async () => {
-  for (const happen of [
-    (w: World) => w.machines.get('etcd2')!.files.delete('/var/lib/etcd/etcd2.etcd.restore/data/member'),
-    (w: World) => Object.assign(w, { writes: 1e9 }),
-  ])
-    for (const confirm of [[], ['--confirm']]) {
-      const w = restorable()
-      if (confirm.length) w.onConfirm('Disable etcd', () => happen(w))
-      else w.onAsked(() => happen(w))
-      await assert.rejects(w.restore([...RESTORE, ...confirm]), { exit: 5 })
-      assert.doesNotMatch(w.log.join(), /systemctl (stop|disable)/)
-      w.onAsked(() => {})
-      await w.restore(RESTORE)
-    }
-})
+test(
+  'no member stops if the prepared data is lost or outdated while the question is open',
+  slowTest(),
+  async () => {
+    for (const happen of [
+      (w: World) => w.machines.get('etcd2')!.files.delete('/var/lib/etcd/etcd2.etcd.restore/data/member'),
+      (w: World) => Object.assign(w, { writes: 1e9 }),
+    ])
+      for (const confirm of [[], ['--confirm']]) {
+        const w = restorable()
+        if (confirm.length) w.onConfirm('Disable etcd', () => happen(w))
+        else w.onAsked(() => happen(w))
+        await assert.rejects(w.restore([...RESTORE, ...confirm]), { exit: 5 })
+        assert.doesNotMatch(w.log.join(), /systemctl (stop|disable)/)
+        w.onAsked(() => {})
+        await w.restore(RESTORE)
+      }
+  },
+)
 
 test('latest stays the confirmed backup while the timers add and remove backups', slowTest(), async t => {
   const old = snapshotOf(10)
@@ -283,7 +288,7 @@ test('latest stays the confirmed backup while the timers add and remove backups'
   )
 })
 
-test('a survivor’s data becomes a new cluster only if quorum is lost for good', async () => {
+test('a survivor’s data becomes a new cluster only if quorum is lost for good', slowTest(), async () => {
   const words = ['--from-survivor', '--without', 'etcd2,etcd3']
   await assert.rejects(restorable().restore(['--from-survivor']), /The cluster still has quorum$/)
   const lost = async () => {
@@ -328,7 +333,7 @@ const oneSurvivorOf = (size: number) => {
   return { w, dataReturns: () => w.furnish(w.cluster.members[1]!, true) }
 }
 
-test('a member whose data returns while the question is open counts as a survivor', async () => {
+test('a member whose data returns while the question is open counts as a survivor', slowTest(), async () => {
   const { w, dataReturns } = oneSurvivorOf(5)
   w.onAsked(dataReturns)
   await w.restore(['--from-survivor'])

@@ -19,6 +19,7 @@ import { clusterWith, entry } from '../../etcd/health/status/fixture.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE_FUNCTIONS, type ShellFunctions } from '../../simulation/machine.ts'
 import { Killed } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { writable } from '../../simulation/writable.ts'
 import { site } from './site.ts'
@@ -71,35 +72,39 @@ test('an old member with plain http had no certificate, so no CA needs a replace
   }
 })
 
-test('a certificate that a host has hidden is revoked when that host is replaced, and not before', async () => {
-  let hidden = ''
-  let afterInstall = (_: string) => {}
-  const putPair: ShellFunctions[string] = (m, words, host, certificate, key = '') => {
-    FILE_FUNCTIONS['put_pair']!(m, words, host, certificate, key)
-    afterInstall(certificate)
-  }
-  const { w, issue, revoked } = await site(temporaryFolder(), { functions: { put_pair: putPair } })
+test(
+  'a certificate that a host has hidden is revoked when that host is replaced, and not before',
+  slowTest(),
+  async () => {
+    let hidden = ''
+    let afterInstall = (_: string) => {}
+    const putPair: ShellFunctions[string] = (m, words, host, certificate, key = '') => {
+      FILE_FUNCTIONS['put_pair']!(m, words, host, certificate, key)
+      afterInstall(certificate)
+    }
+    const { w, issue, revoked } = await site(temporaryFolder(), { functions: { put_pair: putPair } })
 
-  // etcd2 asks for a new admin certificate, and then shows the old pair again.
-  const { files } = w.machines.get('etcd2')!
-  const before = [...files].filter(([path]) => path.startsWith(pair('client').directory))
-  files.delete(pair('client').certificate)
-  afterInstall = certificate => {
-    hidden = inspectCertificate(certificate)!.serial
-    for (const entry of before) files.set(...entry)
-  }
-  await w.run(pki)
-  afterInstall = () => {}
-  assert.equal(await w.join(), 0)
+    // etcd2 asks for a new admin certificate, and then shows the old pair again.
+    const { files } = w.machines.get('etcd2')!
+    const before = [...files].filter(([path]) => path.startsWith(pair('client').directory))
+    files.delete(pair('client').certificate)
+    afterInstall = certificate => {
+      hidden = inspectCertificate(certificate)!.serial
+      for (const entry of before) files.set(...entry)
+    }
+    await w.run(pki)
+    afterInstall = () => {}
+    assert.equal(await w.join(), 0)
 
-  // The members have the record too, so a colleague's copy of pki/ revokes it.
-  rmSync(join(w.cluster.pki.directory, LOCAL_RECORD))
-  w.wipe('etcd2')
-  w.furnish(w.cluster.members[1]!, false)
-  await issue('etcd2')
-  await w.join()
-  assert.ok(hidden && revoked('etcd1').includes(hidden))
-})
+    // The members have the record too, so a colleague's copy of pki/ revokes it.
+    rmSync(join(w.cluster.pki.directory, LOCAL_RECORD))
+    w.wipe('etcd2')
+    w.furnish(w.cluster.members[1]!, false)
+    await issue('etcd2')
+    await w.join()
+    assert.ok(hidden && revoked('etcd1').includes(hidden))
+  },
+)
 
 test('a certificate is recorded before its upload', async () => {
   const { w, issue } = await site(temporaryFolder())

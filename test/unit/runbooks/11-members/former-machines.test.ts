@@ -10,18 +10,22 @@ import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { site } from './site.ts'
 
-test('every certificate that a lost machine ever had is revoked when it is replaced, and no other', async () => {
-  const { w, issue, serials, revoked } = await site(temporaryFolder())
-  const first = serials('etcd2')
-  await issue('etcd1', 'etcd2')
-  const lost = [...first, ...serials('etcd2')].sort()
-  w.wipe('etcd2')
-  w.furnish(w.cluster.members[1]!, false)
-  await issue('etcd2')
-  await w.join()
-  assert.deepEqual(['etcd1', 'etcd2', 'etcd3'].map(revoked), [lost, lost, lost])
-  assert.equal(await w.join(), 0)
-})
+test(
+  'every certificate that a lost machine ever had is revoked when it is replaced, and no other',
+  slowTest(),
+  async () => {
+    const { w, issue, serials, revoked } = await site(temporaryFolder())
+    const first = serials('etcd2')
+    await issue('etcd1', 'etcd2')
+    const lost = [...first, ...serials('etcd2')].sort()
+    w.wipe('etcd2')
+    w.furnish(w.cluster.members[1]!, false)
+    await issue('etcd2')
+    await w.join()
+    assert.deepEqual(['etcd1', 'etcd2', 'etcd3'].map(revoked), [lost, lost, lost])
+    assert.equal(await w.join(), 0)
+  },
+)
 
 test('one question covers the replacement of a machine and the revocation', async () => {
   const { w, issue } = await site(temporaryFolder())

@@ -84,14 +84,18 @@ describe('a new cluster', () => {
       assert.deepEqual([w.etcd.on, [...w.etcd.users.keys()]], [true, ['root', 'team-a', 'reports']])
     })
 
-  test('that has served a client since a kill is not switched, and the run fails after its other work', async () => {
-    const w = empty()
-    await killAt(w, 'auth enable')
-    w.database.keys = 1
-    await assert.rejects(w.run(all, ['--yes']), { exit: 5, message: /a client has already written keys/ })
-    assert.equal(w.etcd.on, false)
-    assert.match(w.log.join(), /etcd-backup.timer/)
-  })
+  test(
+    'that has served a client since a kill is not switched, and the run fails after its other work',
+    slowTest(),
+    async () => {
+      const w = empty()
+      await killAt(w, 'auth enable')
+      w.database.keys = 1
+      await assert.rejects(w.run(all, ['--yes']), { exit: 5, message: /a client has already written keys/ })
+      assert.equal(w.etcd.on, false)
+      assert.match(w.log.join(), /etcd-backup.timer/)
+    },
+  )
 
   for (const [commonName, message] of [
     [undefined, /would lock out the admin: .*admin.pem has no common name/],
@@ -114,15 +118,19 @@ describe('a new cluster', () => {
       },
     )
 
-  test('is set up although pki.from lacks the certificate of a client, and the run then fails', async () => {
-    const { provide, demo } = await adopted()
-    await provide('admin', { commonName: 'root' })
-    const w = empty()
-    const inventory = reread({ ...w.demo, access: TEAMS }, { from: demo.pki.from, guardPeers: false })
-    await assert.rejects(w.run(all, [], inventory), { exit: 2, message: /team-a/ })
-    assert.ok(w.etcd.on)
-    assert.match(JSON.stringify(w.events), /Check that the cluster accepts writes/)
-  })
+  test(
+    'is set up although pki.from lacks the certificate of a client, and the run then fails',
+    slowTest(),
+    async () => {
+      const { provide, demo } = await adopted()
+      await provide('admin', { commonName: 'root' })
+      const w = empty()
+      const inventory = reread({ ...w.demo, access: TEAMS }, { from: demo.pki.from, guardPeers: false })
+      await assert.rejects(w.run(all, [], inventory), { exit: 2, message: /team-a/ })
+      assert.ok(w.etcd.on)
+      assert.match(JSON.stringify(w.events), /Check that the cluster accepts writes/)
+    },
+  )
 })
 
 describe('an existing cluster without access', () => {
@@ -133,7 +141,7 @@ describe('an existing cluster without access', () => {
   }
   const warning = async (w: World) => (await findingsOf(w)).filter(one => one.includes('authentication-off'))
 
-  test('is switched only by the command that status names, after its question', async () => {
+  test('is switched only by the command that status names, after its question', slowTest(), async () => {
     const w = await existing()
     assert.deepEqual([await w.run(all, ['--yes']), w.etcd.on], [0, false])
     assert.match((await warning(w)).join(), /^fail .*13-client-access.ts\n/s)

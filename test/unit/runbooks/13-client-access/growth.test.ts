@@ -163,7 +163,7 @@ test('a remembered login counts only for the password and the key of the folder'
   }
 })
 
-test('a run with nothing to do reads each old certificate at most twice', async () => {
+test('a run with nothing to do reads each old certificate at most twice', slowTest(), async () => {
   const { w } = await newCluster()
   w.demo.access = clients('new', 1)
   await w.run(access)

@@ -18,6 +18,7 @@ import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
 import { killedRuns, moments } from '../../simulation/kill.ts'
 import { planOf } from '../../simulation/plan.ts'
 import type { TestSpec } from '../../simulation/run-spec.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import {
   DEBIAN,
   discovery,
@@ -131,7 +132,7 @@ test('programs of the old etcd at the managed paths are replaced by links', asyn
   assert.ok(w.log.includes(`etcd1: keep_before ${path}`))
 })
 
-test('members are adopted one at a time with the leader last, also after a kill', async () => {
+test('members are adopted one at a time with the leader last, also after a kill', slowTest(), async () => {
   const whole = unmanaged()
   const plan = await planOf(whole, () => whole.run(adopt, ['--dry-run']))
   assert.match(plan.join('\n'), /snapshot save.*systemctl stop etcd.service.*systemctl restart/s)

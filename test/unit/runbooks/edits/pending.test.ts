@@ -13,6 +13,7 @@ import reboot from '../../../../runbooks/18-reboot.ts'
 import all from '../../../../runbooks/all.ts'
 import { remarkText } from '../../simulation/advice.ts'
 import { sampleOf } from '../../simulation/kill.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { restarted, secured, withEtcd } from '../promises/fixture.ts'
 import { clusterWith, editOf, needsOf, titleOf } from './fixture.ts'
@@ -69,7 +70,7 @@ test('08-backup --now uses the installed program while a port or a version is pe
   }
 })
 
-test('07-haproxy follows the members that have moved, before the last member moves', async () => {
+test('07-haproxy follows the members that have moved, before the last member moves', slowTest(), async () => {
   const { w, run } = await clusterWith()
   const moved = Object.fromEntries([1, 2, 3].map(at => [`members.etcd${at}.address`, `10.1.0.1${at}`]))
   await run(pki, moved)

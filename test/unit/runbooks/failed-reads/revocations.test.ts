@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { describe, test } from 'node:test'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, type Site, siteAt } from '../nodes/fixture.ts'
 import { CERTIFICATE, isRevokedOn, lockedOut, PG_CERTIFICATE } from '../nodes/logins.ts'
 
@@ -22,7 +23,7 @@ describe('A login that times out', () => {
     return { s, old: new Map(s.users.passwords) }
   }
 
-  test('fails the revocation of its client, which ends the password anyway', async () => {
+  test('fails the revocation of its client, which ends the password anyway', slowTest(), async () => {
     const { s, old } = await withWeb()
     const { exit, text } = await s.fails(`${ACCESS} --revoke web`, WEB)
     assert.equal(exit, 1)
@@ -34,7 +35,7 @@ describe('A login that times out', () => {
     assert.equal(s.users.passwords.get('web'), s.inFolder('web', 'password'))
   })
 
-  test('does not stop the revocation of another client', async () => {
+  test('does not stop the revocation of another client', slowTest(), async () => {
     const { s, old } = await withWeb()
     const certificate = s.textOn('pg1', PG_CERTIFICATE)
     assert.match((await s.fails(`${ACCESS} --revoke pg`, WEB)).text, /^Cannot test the password of web/)
@@ -113,17 +114,21 @@ test('a file in revoked/ that cannot be read stops no other revocation, but fail
   assert.match(JSON.stringify(s.w.events), /leaked\.crt cannot be read/)
 })
 
-test('a node that misses one delivery fails the run, and the next run deletes the second user', async () => {
-  const s = await siteAt()
-  const hasNewPassword = () => s.w.log.some(line => line.endsWith('user delete pg'))
-  let hasFailed = false
-  s.w.failReads((_, script) => {
-    if (hasFailed || !hasNewPassword() || !script.startsWith('named_files')) return false
-    hasFailed = true
-    return true
-  })
-  assert.match((await s.fails(`${ACCESS} --new-password pg`)).text, /may still log in as pg\+next/)
-  assert.match(JSON.stringify(s.w.events), /Cannot read the state of/)
-  await s.run(ACCESS)
-  assert.deepEqual([lockedOut(s), s.users.etcd.users.has('pg+next')], [[], false])
-})
+test(
+  'a node that misses one delivery fails the run, and the next run deletes the second user',
+  slowTest(),
+  async () => {
+    const s = await siteAt()
+    const hasNewPassword = () => s.w.log.some(line => line.endsWith('user delete pg'))
+    let hasFailed = false
+    s.w.failReads((_, script) => {
+      if (hasFailed || !hasNewPassword() || !script.startsWith('named_files')) return false
+      hasFailed = true
+      return true
+    })
+    assert.match((await s.fails(`${ACCESS} --new-password pg`)).text, /may still log in as pg\+next/)
+    assert.match(JSON.stringify(s.w.events), /Cannot read the state of/)
+    await s.run(ACCESS)
+    assert.deepEqual([lockedOut(s), s.users.etcd.users.has('pg+next')], [[], false])
+  },
+)

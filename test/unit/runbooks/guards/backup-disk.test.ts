@@ -5,6 +5,7 @@ import backup from '../../../../runbooks/08-backup.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import remove from '../../../../runbooks/19-remove.ts'
 import all from '../../../../runbooks/all.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { edited, emptyHosts, restarted } from '../promises/fixture.ts'
 import { findingsOf, freshCluster, refusal } from './fixture.ts'
 import { clusterWithRaft, operatorOf } from './operator.ts'
@@ -52,7 +53,7 @@ test('all.ts applies the other changes, and then refuses the missing backup disk
   assert.match(await refusal(w, all, ['--dry-run'], edited(w.demo)), MOUNT)
 })
 
-test('a replacement and a restore work without any backup disk', async () => {
+test('a replacement and a restore work without any backup disk', slowTest(), async () => {
   const w = withoutDisk(await clusterWithRaft())
   loseData(w, ['etcd3'])
   assert.ifError(await operatorOf(w).run('11-members', []))

@@ -81,7 +81,7 @@ for (const [cause, lines] of Object.entries(INVENTORIES)) {
     })
 }
 
-test('01, 02 and 04 install a new etcd.version, but not a new default', async () => {
+test('01, 02 and 04 install a new etcd.version, but not a new default', slowTest(), async () => {
   for (const lines of Object.values(INVENTORIES)) {
     const w = await pending(lines)
     for (const book of [install, unit, cluster]) await w.run(book, [], w.newer)
@@ -90,7 +90,7 @@ test('01, 02 and 04 install a new etcd.version, but not a new default', async ()
   }
 })
 
-test('all.ts installs a new default only in a healthy cluster', async () => {
+test('all.ts installs a new default only in a healthy cluster', slowTest(), async () => {
   const w = await pending([])
   stop(w, ['etcd3'])
   await w.run(all, [], w.newer)

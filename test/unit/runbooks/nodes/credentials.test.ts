@@ -146,7 +146,7 @@ describe('A new password', () => {
     assertUnharmed(s)
   })
 
-  test('is refused while the nodes may use the password of an unfinished change', async () => {
+  test('is refused while the nodes may use the password of an unfinished change', slowTest(), async () => {
     const s = await siteAt()
     rejectNewFiles(s.on('pg1'))
     s.newPassword()
@@ -182,33 +182,37 @@ describe('A new password', () => {
     assert.ok(!s.users.etcd.users.has('billing+next'))
   })
 
-  test("of a service goes through a second file, so `password` always belongs to the client's user", async () => {
-    const s = await siteAt()
-    const edit = { 'access.billing': { ...billingOn('app1', 'app2')['access.billing'], httpGateway: true } }
-    await s.run(NAME, edit)
-    s.newPassword('for-billing', 'billing')
-    const logins = new Set<string>()
-    s.w.onRequest(() => {
-      const { loaded } = s.on('app1').programs![UNITS.billing]!
-      const [, user, file] = /USER="(.*):\$\(cat (.*)\)"/.exec(loaded!['/etc/billing/etcd/etcdctl.env']!)!
-      assert.equal(s.users.passwords.get(user!), loaded![file!])
-      logins.add(`${user} ${file}`)
-    })
-    await s.run(ACCESS, edit)
-    assert.deepEqual(
-      [...logins],
-      ['billing /etc/billing/etcd/password', 'billing+next /etc/billing/etcd/password.next'],
-    )
-    assert.equal(s.textOn('app1', '/etc/billing/etcd/password'), 'for-billing\n')
+  test(
+    "of a service goes through a second file, so `password` always belongs to the client's user",
+    slowTest(),
+    async () => {
+      const s = await siteAt()
+      const edit = { 'access.billing': { ...billingOn('app1', 'app2')['access.billing'], httpGateway: true } }
+      await s.run(NAME, edit)
+      s.newPassword('for-billing', 'billing')
+      const logins = new Set<string>()
+      s.w.onRequest(() => {
+        const { loaded } = s.on('app1').programs![UNITS.billing]!
+        const [, user, file] = /USER="(.*):\$\(cat (.*)\)"/.exec(loaded!['/etc/billing/etcd/etcdctl.env']!)!
+        assert.equal(s.users.passwords.get(user!), loaded![file!])
+        logins.add(`${user} ${file}`)
+      })
+      await s.run(ACCESS, edit)
+      assert.deepEqual(
+        [...logins],
+        ['billing /etc/billing/etcd/password', 'billing+next /etc/billing/etcd/password.next'],
+      )
+      assert.equal(s.textOn('app1', '/etc/billing/etcd/password'), 'for-billing\n')
 
-    // A run that cannot set a later password leaves the node with the second user.
-    const at = s.w.log.findIndex(line => line.includes('user grant-role billing billing'))
-    s.newPassword('second', 'billing')
-    await s.kill(at + 1, ACCESS, edit)
-    s.newPassword('third', 'billing')
-    await s.fails('05-pki', edit)
-    assert.match(s.textOn('app1', '/etc/billing/etcd/etcdctl.env')!, /billing\+next/)
-  })
+      // A run that cannot set a later password leaves the node with the second user.
+      const at = s.w.log.findIndex(line => line.includes('user grant-role billing billing'))
+      s.newPassword('second', 'billing')
+      await s.kill(at + 1, ACCESS, edit)
+      s.newPassword('third', 'billing')
+      await s.fails('05-pki', edit)
+      assert.match(s.textOn('app1', '/etc/billing/etcd/etcdctl.env')!, /billing\+next/)
+    },
+  )
 })
 
 test('A service that changes to its certificate keeps its password until each node has that', async () => {

@@ -32,7 +32,7 @@ describe('--allow-downtime', () => {
     assertUnharmed(s)
   })
 
-  test('leaves a current Patroni its failover while quorum holds', async () => {
+  test('leaves a current Patroni its failover while quorum holds', slowTest(), async () => {
     const s = await siteAt()
     await s.run('04-cluster --allow-downtime', NEW_SETTING)
     assert.deepEqual(s.actions(STOP), RESTARTS)
@@ -70,14 +70,14 @@ describe('--allow-downtime', () => {
     assert.match(printed(s), /vip-manager was not restarted on 10.0.0.43 after the outage/)
   })
 
-  test('warns of that outage without nodes', async () => {
+  test('warns of that outage without nodes', slowTest(), async () => {
     const s = await oneMember()
     await s.run('04-cluster --restart --allow-downtime', { 'access.pg': { patroni: '/service/' } })
     assert.deepEqual(s.actions(STOP), ['restart'])
     assert.match(printed(s), /can demote PostgreSQL/)
   })
 
-  test('goes on if a node does not confirm the pause', async () => {
+  test('goes on if a node does not confirm the pause', slowTest(), async () => {
     const s = await withOldPatroni()
     s.on('pg2').patroni.hangs = true
     assert.match((await s.fails('04-cluster', NEW_SETTING)).text, /has not confirmed its pause on pg2/)
@@ -157,7 +157,7 @@ describe('While an alarm keeps a run from pausing Patroni,', () => {
     assert.match((await s.fails(ACCESS)).text, /cannot be paused while etcd refuses writes.*14-maintenance/s)
   })
 
-  test('a pause that cannot end names the repair of the alarm', async () => {
+  test('a pause that cannot end names the repair of the alarm', slowTest(), async () => {
     const s = await withOldPatroni()
     s.w.onRequest((_, { text }) => void (text.includes('restart etcd.service') && raise(s, 'NOSPACE')))
     await s.fails('04-cluster', NEW_SETTING)

@@ -13,6 +13,7 @@ import {
   writeFile,
 } from '../../simulation/nodes.ts'
 import { PATRONI_FILE, VIP_FILE } from '../../simulation/patroni.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import {
   ACCESS,
   ADDRESSES,
@@ -60,7 +61,7 @@ describe('A broken node', () => {
     assert.ok(hasCertificate(s, 'app1') && hasCertificate(s, 'app2'))
   })
 
-  test('does not stop the others after a kill during its delivery', async () => {
+  test('does not stop the others after a kill during its delivery', slowTest(), async () => {
     const broken = async () => {
       const s = await siteAt()
       breakAnyway(s.on('app1'))

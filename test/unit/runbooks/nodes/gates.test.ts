@@ -34,7 +34,7 @@ describe('11-members', () => {
         : honest
     })
 
-  test('gives the nodes their new endpoints before it removes a member', async () => {
+  test('gives the nodes their new endpoints before it removes a member', slowTest(), async () => {
     const s = await siteAt()
     connectToEtcd3(s, ADDRESSES.app1, ADDRESSES.pg1)
     await s.run('11-members', SWAP)
@@ -98,7 +98,7 @@ test(
 describe('13-client-access', () => {
   const ONLY_PRIMARY = { 'access.pg': { patroni: '/service/', nodes: [ADDRESSES.pg1] } }
 
-  test('switches authentication on in a pause, without a flag', async () => {
+  test('switches authentication on in a pause, without a flag', slowTest(), async () => {
     const s = await siteAt('withoutAuth')
     await s.run(ACCESS)
     const restarts = IN_PAUSE.slice(1, -1)
@@ -138,7 +138,7 @@ describe('13-client-access', () => {
     assert.ok(!s.users.etcd.on)
   })
 
-  test('locks out no running Patroni that the inventory lacks', async () => {
+  test('locks out no running Patroni that the inventory lacks', slowTest(), async () => {
     let s = await siteAt('withoutAuth')
     assert.match((await s.fails(ACCESS, ONLY_PRIMARY)).text, /also runs as pg2/)
     assert.ok(!s.users.etcd.on)

@@ -77,7 +77,7 @@ for (const [title, feature, old, kept, ended] of CASES)
       )
     })
 
-    test('still gives the folders a new port of the members', async () => {
+    test('still gives the folders a new port of the members', slowTest(), async () => {
       const s = await siteWith(feature)
       await runOld(s, 'all --yes --allow-downtime', { ...old, 'etcd.clientPort': 2579 })
       assert.match(s.inFolder('pg', 'patroni.yml'), /10\.0\.0\.11:2579/)
@@ -95,13 +95,17 @@ for (const [title, feature, old, kept, ended] of CASES)
         assertEndpoints(s, ended, 'a later run')
       })
 
-    test('ends the endpoints in the next run, if the run with the name could not write the folders', async () => {
-      const s = await siteWith(feature)
-      await s.run('05-pki --limit etcd1,etcd2,etcd3', old)
-      assertEndpoints(s, kept)
-      await runOld(s, '04-cluster --yes', old)
-      assertEndpoints(s, ended)
-    })
+    test(
+      'ends the endpoints in the next run, if the run with the name could not write the folders',
+      slowTest(),
+      async () => {
+        const s = await siteWith(feature)
+        await s.run('05-pki --limit etcd1,etcd2,etcd3', old)
+        assertEndpoints(s, kept)
+        await runOld(s, '04-cluster --yes', old)
+        assertEndpoints(s, ended)
+      },
+    )
   })
 
 for (const [title, feature, old, kept] of CASES)

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { UNITS, writeFile } from '../../simulation/nodes.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, ADDRESSES, type NodeName, newSite, SETTINGS, type Site } from './fixture.ts'
 
 const CA = '/etc/kubernetes/pki/etcd/ca.crt'
@@ -49,7 +50,7 @@ describe('kube-apiserver', () => {
     assert.deepEqual([exit, restarted(s), hasCa(s, 'app1'), hasCa(s, 'app2')], [5, [], true, true])
   })
 
-  test('may refuse /readyz after a killed run, but only while it starts', async t => {
+  test('may refuse /readyz after a killed run, but only while it starts', slowTest(), async t => {
     const s = await outdated()
     s.w.onRequest(() => void (restarted(s).length && s.w.killAfter(0)))
     await assert.rejects(s.run(ACCESS))

@@ -35,16 +35,20 @@ describe('A node that leaves', () => {
     assert.deepEqual(lockedOut(s), ['pg2'])
   })
 
-  test("gets no files from an old inventory, and returns only with the cluster's name", async () => {
-    const s = await siteAt()
-    await s.run(NAME, billingOn('app1'))
-    for (const command of ['05-pki', 'all --yes', `${ACCESS} --yes`]) {
-      assert.match((await s.fails(command)).text, /app2 was removed from the nodes of billing/)
-      assert.deepEqual(lockedOut(s), ['app2'])
-    }
-    await s.run(NAME)
-    assert.deepEqual(lockedOut(s), [])
-  })
+  test(
+    "gets no files from an old inventory, and returns only with the cluster's name",
+    slowTest(),
+    async () => {
+      const s = await siteAt()
+      await s.run(NAME, billingOn('app1'))
+      for (const command of ['05-pki', 'all --yes', `${ACCESS} --yes`]) {
+        assert.match((await s.fails(command)).text, /app2 was removed from the nodes of billing/)
+        assert.deepEqual(lockedOut(s), ['app2'])
+      }
+      await s.run(NAME)
+      assert.deepEqual(lockedOut(s), [])
+    },
+  )
 
   test('keeps its files working if the whole key is removed', async () => {
     const s = await siteAt()
@@ -64,7 +68,7 @@ describe('A node that leaves', () => {
     assert.deepEqual(lockedOut(s), ['app2'])
   })
 
-  test('loses its access from a clone that has missed its return', async () => {
+  test('loses its access from a clone that has missed its return', slowTest(), async () => {
     const s = await siteAt()
     await s.run(NAME, billingOn('app1'))
     const retired = readFileSync(s.local('nodes'))

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, newSite, SETTINGS } from './fixture.ts'
 
 /** What a run does from the change of the first node to that of the second. */
@@ -23,8 +24,12 @@ const workForOneNode = async (otherClients: number) => {
   return { counts: totals[1]!.map((total, at) => total - totals[0]![at]!), ofMembers }
 }
 
-test('a node costs the members one list of users, and more clients cause no further round trip, command or query', async () => {
-  const alone = await workForOneNode(0)
-  assert.deepEqual(alone.ofMembers, ['output users_and_roles 2381'])
-  assert.deepEqual(await workForOneNode(20), alone)
-})
+test(
+  'a node costs the members one list of users, and more clients cause no further round trip, command or query',
+  slowTest(),
+  async () => {
+    const alone = await workForOneNode(0)
+    assert.deepEqual(alone.ofMembers, ['output users_and_roles 2381'])
+    assert.deepEqual(await workForOneNode(20), alone)
+  },
+)

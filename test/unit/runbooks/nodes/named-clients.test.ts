@@ -135,7 +135,7 @@ for (const [command, ends] of [
       assert.deepEqual(localFiles(s), before)
     })
 
-    test('does not switch authentication on', async () => {
+    test('does not switch authentication on', slowTest(), async () => {
       const s = await siteAt('withoutAuth')
       await s.run(ACCESS, { authentication: false })
       const old = s.inFolder('pg', 'password')

@@ -82,19 +82,23 @@ test('so does a node on which no Patroni runs', async () => {
   assert.deepEqual([site.w.log, existsSync(site.local('client-ca.crt'))], [[], false])
 })
 
-test('while a node lacks the new CA, no run installs a new server certificate, but a member can be replaced', async () => {
-  const site = loseCas(await siteAt())
-  const before = serverCertificates(site)
-  await site.kill(0, REPLACE)
-  site.turnOff('app2')
-  for (const command of [REPLACE, '12-rotate-certificates --finish --clients-updated'])
-    assert.match((await site.fails(command)).text, /app2/)
-  assert.match((await site.fails('all')).text, /may not have the new CA.*--finish/s)
-  site.switchOff('10.0.0.13')
-  await site.fails('11-members', SWAP)
-  assert.match(site.w.log.join('\n'), /member promote/)
-  assert.deepEqual(serverCertificates(site), before)
-})
+test(
+  'while a node lacks the new CA, no run installs a new server certificate, but a member can be replaced',
+  slowTest(),
+  async () => {
+    const site = loseCas(await siteAt())
+    const before = serverCertificates(site)
+    await site.kill(0, REPLACE)
+    site.turnOff('app2')
+    for (const command of [REPLACE, '12-rotate-certificates --finish --clients-updated'])
+      assert.match((await site.fails(command)).text, /app2/)
+    assert.match((await site.fails('all')).text, /may not have the new CA.*--finish/s)
+    site.switchOff('10.0.0.13')
+    await site.fails('11-members', SWAP)
+    assert.match(site.w.log.join('\n'), /member promote/)
+    assert.deepEqual(serverCertificates(site), before)
+  },
+)
 
 test(
   "a company's intermediate is no new CA, so a node that is down delays no renewal",

@@ -8,6 +8,7 @@ import {
   UNITS,
   writeFile,
 } from '../../simulation/nodes.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { ACCESS, SETTINGS, type Site, siteAt } from './fixture.ts'
 
 const DIRECTORY = '/etc/billing/etcd'
@@ -82,7 +83,7 @@ test('A wrong owner does not take the key from a working unit', async () => {
 })
 
 describe('The temporary password file', () => {
-  test('is gone after a password change', async () => {
+  test('is gone after a password change', slowTest(), async () => {
     const s = await siteAt()
     const edit = billing({ httpGateway: true })
     await s.run(ACCESS, edit)

@@ -42,7 +42,7 @@ describe("Patroni's pause", () => {
     assertUnharmed(s)
   })
 
-  test('is named by status after a kill, and the same command ends it', async () => {
+  test('is named by status after a kill, and the same command ends it', slowTest(), async () => {
     const s = await outdated(({ w }) => w.killAfter(0))
     await s.kill(Number.POSITIVE_INFINITY, ACCESS)
     s.w.onRequest(() => {})
@@ -52,18 +52,22 @@ describe("Patroni's pause", () => {
     assertUnharmed(s)
   })
 
-  test('stays while the leader does not renew its lease, because a second primary could start', async () => {
-    const s = await siteAt()
-    s.dropEndpoint()
-    s.w.onRequest(({ address }, { text }) => {
-      if (address === '10.0.0.42' && text.startsWith('forget_old')) s.on('pg1').patroni.hangs = true
-    })
-    assert.match((await s.fails(ACCESS)).text, /is still paused.*No leader of Patroni/s)
-    assert.ok(s.patroni.isPaused())
-    s.on('pg1').patroni.hangs = false
-    await s.run(ACCESS)
-    assertUnharmed(s)
-  })
+  test(
+    'stays while the leader does not renew its lease, because a second primary could start',
+    slowTest(),
+    async () => {
+      const s = await siteAt()
+      s.dropEndpoint()
+      s.w.onRequest(({ address }, { text }) => {
+        if (address === '10.0.0.42' && text.startsWith('forget_old')) s.on('pg1').patroni.hangs = true
+      })
+      assert.match((await s.fails(ACCESS)).text, /is still paused.*No leader of Patroni/s)
+      assert.ok(s.patroni.isPaused())
+      s.on('pg1').patroni.hangs = false
+      await s.run(ACCESS)
+      assertUnharmed(s)
+    },
+  )
 
   test('must be confirmed by every node before the first restart', async () => {
     const s = await outdated()
@@ -93,7 +97,7 @@ describe("Patroni's pause", () => {
     assert.deepEqual([s.patroni.leader(), await s.findings()], ['pg1', []])
   })
 
-  test('but does need it from a primary that has lost etcd', async () => {
+  test('but does need it from a primary that has lost etcd', slowTest(), async () => {
     const s = await outdated()
     s.patroni.crash(s.on('pg1'))
     s.patroni.set('config', OPERATORS_PAUSE)

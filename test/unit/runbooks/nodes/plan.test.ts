@@ -34,7 +34,7 @@ const failures = async (s: Site, edit?: Settings) => {
   return findings.flatMap(({ level, kind, message }) => (level === 'fail' ? `${kind}: ${message}` : []))
 }
 
-test('--revoke delivers twice to a node, and all clients reconnect once', async () => {
+test('--revoke delivers twice to a node, and all clients reconnect once', slowTest(), async () => {
   const s = await siteAt()
   await s.run(REVOKE)
   const restarts = ['pg2', 'pg1'].flatMap(name => [`${name} restart patroni`, `${name} restart vip-manager`])
@@ -52,7 +52,7 @@ test('--revoke delivers twice to a node, and all clients reconnect once', async 
 })
 
 describe('A node that cannot take new credentials', () => {
-  test('is named in the question of --revoke, and in the first line of the error', async () => {
+  test('is named in the question of --revoke, and in the first line of the error', slowTest(), async () => {
     const s = await siteAt()
     hide(s, 'pg2')
     const { text } = await s.fails(REVOKE)
@@ -110,7 +110,7 @@ describe('A node that cannot take new credentials', () => {
     assert.match((await failures(s)).join(), /unfinished-change/)
   })
 
-  test('is not stopped: that one holds no password back', async () => {
+  test('is not stopped: that one holds no password back', slowTest(), async () => {
     const s = await siteAt()
     const edit = { 'access.billing': { ...billingOn('app1', 'app2')['access.billing'], httpGateway: true } }
     await s.run(ACCESS, edit)
@@ -122,18 +122,22 @@ describe('A node that cannot take new credentials', () => {
   })
 })
 
-test('--revoke --now also ends the second user of an unfinished change before any delivery', async () => {
-  const s = await siteAt()
-  rejectNewFiles(s.on('pg1'))
-  await s.fails(NEW_PASSWORD)
-  s.on('pg1').worksOnlyWith = undefined
-  await s.run(`${REVOKE} --now`)
-  assert.deepEqual(s.actions(/user delete pg\+next|(?<=^etcd1: )close_connections/).slice(0, 3), [
-    'txn',
-    'user delete pg+next',
-    'close_connections',
-  ])
-})
+test(
+  '--revoke --now also ends the second user of an unfinished change before any delivery',
+  slowTest(),
+  async () => {
+    const s = await siteAt()
+    rejectNewFiles(s.on('pg1'))
+    await s.fails(NEW_PASSWORD)
+    s.on('pg1').worksOnlyWith = undefined
+    await s.run(`${REVOKE} --now`)
+    assert.deepEqual(s.actions(/user delete pg\+next|(?<=^etcd1: )close_connections/).slice(0, 3), [
+      'txn',
+      'user delete pg+next',
+      'close_connections',
+    ])
+  },
+)
 
 test('A revocation during NOSPACE names the alarm, and blames no node', async () => {
   const s = await siteAt()
@@ -145,7 +149,7 @@ test('A revocation during NOSPACE names the alarm, and blames no node', async ()
   assert.deepEqual([/did not accept/.test(text), isRevoked(s, certificate), lockedOut(s)], [false, true, []])
 })
 
-test('A replica that fails with any files does not hold back the next new password', async () => {
+test('A replica that fails with any files does not hold back the next new password', slowTest(), async () => {
   const s = await siteAt()
   breakAnyway(s.on('pg2'))
   for (const _ of [1, 2]) {
@@ -178,7 +182,7 @@ describe('status fails, and its advice helps, if', () => {
       )
     })
 
-  test('the revocation of a client without nodes is interrupted', async t => {
+  test('the revocation of a client without nodes is interrupted', slowTest(), async t => {
     const s = await siteAt()
     await s.run(ACCESS, WEB)
     const [old, { run }] = [s.users.passwords.get('web'), s.w]
@@ -208,7 +212,7 @@ describe('status fails, and its advice helps, if', () => {
   })
 })
 
-test('status fails for a unit or a check that fails, also in an old clone', async () => {
+test('status fails for a unit or a check that fails, also in an old clone', slowTest(), async () => {
   const s = await siteAt()
   const clone = temporaryFolder()
   cpSync(s.local(''), clone, { recursive: true })

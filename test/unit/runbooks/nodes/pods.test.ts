@@ -30,13 +30,17 @@ describe('A static pod', () => {
     assert.doesNotMatch(JSON.stringify(s.w.events), /kubeadm-outdated|node-/)
   })
 
-  test('that keeps crashing gets its files at the paths of its manifest, and its back-off ends', async () => {
-    const s = await withPods(atKubespraysPaths)
-    Object.assign(podOn(s, 'app1'), { started: undefined, isStuck: true })
-    await s.run(ACCESS)
-    assert.ok(hasCertificate(s, 'app1', '/etc/ssl/etcd/ssl/apiserver-etcd-client.crt'))
-    assert.deepEqual(s.actions(/^\S+(?=: systemctl restart kubelet)/), [ADDRESSES.app1])
-  })
+  test(
+    'that keeps crashing gets its files at the paths of its manifest, and its back-off ends',
+    slowTest(),
+    async () => {
+      const s = await withPods(atKubespraysPaths)
+      Object.assign(podOn(s, 'app1'), { started: undefined, isStuck: true })
+      await s.run(ACCESS)
+      assert.ok(hasCertificate(s, 'app1', '/etc/ssl/etcd/ssl/apiserver-etcd-client.crt'))
+      assert.deepEqual(s.actions(/^\S+(?=: systemctl restart kubelet)/), [ADDRESSES.app1])
+    },
+  )
 
   for (const read of ['manifests_with_etcd', 'has_kubernetes'])
     test(`gets no files at other paths if ${read} fails`, async () => {
@@ -75,7 +79,7 @@ describe('A static pod', () => {
     assert.deepEqual(restarted(s), [])
   })
 
-  test('with a copy of its manifest gets its certificates, but no edit', async () => {
+  test('with a copy of its manifest gets its certificates, but no edit', slowTest(), async () => {
     const s = await withPods(withoutMember)
     writeFile(s.on('app1'), `${MANIFEST}.bak`, s.textOn('app1', MANIFEST)!)
     renew(s)
@@ -175,7 +179,7 @@ describe('A new member', () => {
     assert.deepEqual([await s.run(ACCESS), restarted(s)], [0, []])
   })
 
-  test('is rolled back on a pod that fails with it', async () => {
+  test('is rolled back on a pod that fails with it', slowTest(), async () => {
     const s = await withPods()
     const manifest = s.textOn('app1', MANIFEST)
     rejectNewFiles(s.on('app1'))
@@ -184,7 +188,7 @@ describe('A new member', () => {
     assert.ok(podOn(s, 'app1').configuration!.includes(OLD))
   })
 
-  test('names the variable of kubespray', async () => {
+  test('names the variable of kubespray', slowTest(), async () => {
     const s = await withPods(atKubespraysPaths)
     await s.run('11-members', SWAP)
     assert.match(JSON.stringify(s.w.events), /etcd_access_addresses: [^"]*10\.0\.0\.14:2379/)
@@ -245,12 +249,16 @@ describe('The ConfigMap kubeadm-config', () => {
   )
 })
 
-test('A nightly job delivers the certificates, and keeps a manifest that needs an answer', async () => {
-  const s = await withPods(withoutMember)
-  renew(s)
-  s.w.closeTerminal()
-  assert.match((await s.fails('05-pki')).text, /app1 needs other flags.*With --yes/s)
-  assert.deepEqual([hasCertificate(s, 'app1'), restarted(s)], [true, []])
-  await s.run('05-pki --yes')
-  assert.deepEqual(restarted(s), [ADDRESSES.app1, ADDRESSES.app2])
-})
+test(
+  'A nightly job delivers the certificates, and keeps a manifest that needs an answer',
+  slowTest(),
+  async () => {
+    const s = await withPods(withoutMember)
+    renew(s)
+    s.w.closeTerminal()
+    assert.match((await s.fails('05-pki')).text, /app1 needs other flags.*With --yes/s)
+    assert.deepEqual([hasCertificate(s, 'app1'), restarted(s)], [true, []])
+    await s.run('05-pki --yes')
+    assert.deepEqual(restarted(s), [ADDRESSES.app1, ADDRESSES.app2])
+  },
+)

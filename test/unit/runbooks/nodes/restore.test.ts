@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { commandsOf, sampleOf } from '../../simulation/kill.ts'
 import { isActive, UNITS } from '../../simulation/nodes.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { ADDRESSES, type Site, siteAt } from './fixture.ts'
 
 const RESTORE = '09-restore --snapshot latest --confirm-cluster demo'
@@ -86,7 +87,7 @@ describe('A restore under Patroni', () => {
     assert.doesNotMatch(actionsOf(s).join(), /start patroni/)
   })
 
-  test('starts no replica if the last primary does not lead', async () => {
+  test('starts no replica if the last primary does not lead', slowTest(), async () => {
     const s = await withBackup()
     s.w.forge((_, query, honest) =>
       query.includes('get --prefix --limit') && s.actions().includes('pg1 start patroni') ? '{}' : honest,
@@ -109,7 +110,7 @@ describe('A restore under Patroni', () => {
     assert.deepEqual(actionsOf(s), order('pg1', 'pg2'))
   })
 
-  test('keeps its primary after a kill at each command', async () => {
+  test('keeps its primary after a kill at each command', slowTest(), async () => {
     const whole = await withBackup()
     const count = await commandsOf(whole.w, () => whole.run(RESTORE))
     const first = whole.w.log.findIndex(line => line.includes('systemctl stop patroni'))

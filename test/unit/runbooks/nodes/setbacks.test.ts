@@ -3,6 +3,7 @@ import { cpSync, rmSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { interrupted } from '../../../../lib/errors/problem.ts'
 import { rejectNewFiles } from '../../simulation/nodes.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { ACCESS, ADDRESSES, assertUnharmed, type Site, siteAt } from './fixture.ts'
 import { billingOn, CERTIFICATE, isRevoked, isRevokedOn, lockedOut, NAME, ONLY_PG1 } from './logins.ts'
@@ -30,7 +31,7 @@ describe('A revocation', () => {
     assert.ok(isRevokedOn(s.w.machines.get('10.0.0.13:22')!, old))
   })
 
-  test("comes before the question about another client's rights", async t => {
+  test("comes before the question about another client's rights", slowTest(), async t => {
     const s = await siteAt()
     const old = s.textOn('app1', CERTIFICATE)
     await s.run(ACCESS, { 'access.crm': '/crm/' })
@@ -42,7 +43,7 @@ describe('A revocation', () => {
     assert.ok(isRevoked(s, old))
   })
 
-  test("goes on if another client's password cannot be replaced", async () => {
+  test("goes on if another client's password cannot be replaced", slowTest(), async () => {
     const s = await siteAt()
     await s.run(ACCESS, WEB)
     const [old, password] = [s.textOn('app1', CERTIFICATE), s.users.passwords.get('web')]
@@ -60,7 +61,7 @@ describe('A revocation', () => {
     assert.match((await s.fails(REVOKE)).text, /^app2 \(billing\) is locked out/)
   })
 
-  test('with --now logs in to no node before the certificate has ended', async () => {
+  test('with --now logs in to no node before the certificate has ended', slowTest(), async () => {
     for (const [command, edit] of [[REVOKE], [NAME, billingOn('app1')]] as const) {
       const s = await siteAt()
       rejectNewFiles(s.on('pg1'))
@@ -75,7 +76,7 @@ describe('A revocation', () => {
     }
   })
 
-  test('of a node of Patroni resumes after a kill, although that node still runs', async () => {
+  test('of a node of Patroni resumes after a kill, although that node still runs', slowTest(), async () => {
     const s = await siteAt()
     await s.kill(10, NAME, ONLY_PG1)
     await s.run(NAME, ONLY_PG1)
@@ -97,7 +98,7 @@ describe('A revocation', () => {
 })
 
 describe('A new password', () => {
-  test('keeps the second user for a primary that fails to return from it', async () => {
+  test('keeps the second user for a primary that fails to return from it', slowTest(), async () => {
     const s = await siteAt()
     const isReturning = () => s.actions().filter(one => one === 'pg2 restart patroni').length > 1
     failChange(s, ADDRESSES.pg1, /patronictl/, isReturning)
@@ -106,7 +107,7 @@ describe('A new password', () => {
     assertUnharmed(s)
   })
 
-  test('with --now cannot be undone from an old clone after a kill', async () => {
+  test('with --now cannot be undone from an old clone after a kill', slowTest(), async () => {
     const command = `${ACCESS} --new-password pg --now`
     const whole = await siteAt()
     await whole.run(command)
@@ -129,7 +130,7 @@ describe('A new password', () => {
   })
 })
 
-test('A client whose role was taken away gets a wider right only after a question', async () => {
+test('A client whose role was taken away gets a wider right only after a question', slowTest(), async () => {
   const s = await siteAt()
   await s.run(ACCESS, { 'access.crm': '/crm/' })
   for (const [access, asked] of [

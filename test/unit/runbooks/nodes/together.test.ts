@@ -104,12 +104,16 @@ const deliverWith = (users: string[], optionsOf: (own: ReturnType<typeof folders
 }
 
 describe('A delivery to several clients', () => {
-  test('tries one node, and then changes unrelated clients together. A dry run shows the same rounds', async () => {
-    await s.run('05-pki --dry-run', RENEWAL)
-    assert.deepEqual(rounds(), ROUNDS)
-    await s.run('05-pki', RENEWAL)
-    assert.deepEqual([rounds(), outdated()], [ROUNDS, []])
-  })
+  test(
+    'tries one node, and then changes unrelated clients together. A dry run shows the same rounds',
+    slowTest(),
+    async () => {
+      await s.run('05-pki --dry-run', RENEWAL)
+      assert.deepEqual(rounds(), ROUNDS)
+      await s.run('05-pki', RENEWAL)
+      assert.deepEqual([rounds(), outdated()], [ROUNDS, []])
+    },
+  )
 
   test('tests all clients of a round before it restarts one, and overlaps their changes', async () => {
     const inBackground: string[] = []
@@ -122,7 +126,7 @@ describe('A delivery to several clients', () => {
     assert.deepEqual(phases.slice(2, 14), [...Array(6).fill('begin'), ...Array(6).fill('end')])
   })
 
-  test('rolls back only the client that fails, and stops only its delivery', async () => {
+  test('rolls back only the client that fails, and stops only its delivery', slowTest(), async () => {
     pin('b')
     const { exit, text } = await s.fails('05-pki', RENEWAL)
     assert.deepEqual([exit, outdated()], [1, ['b:app1', 'b:app2']])
@@ -130,13 +134,13 @@ describe('A delivery to several clients', () => {
     assert.equal(s.w.log.filter(line => line.includes('roll_back')).length, 1)
   })
 
-  test('names each client that fails on one node', async () => {
+  test('names each client that fails on one node', slowTest(), async () => {
     for (const name of ['b', 'c']) pin(name)
     const { text } = await s.fails('05-pki', RENEWAL)
     assert.match(text, /^b on app1 did not accept the change: it fails\nc on app1 did not accept/)
   })
 
-  test('stays with one node at a time until a node has passed', async () => {
+  test('stays with one node at a time until a node has passed', slowTest(), async () => {
     for (const name of ['a', 'b']) pin(name)
     await s.fails('05-pki', RENEWAL)
     assert.deepEqual(rounds().slice(0, 4), ['a:app1', 'b:app1', 'c:app1', 'n1:app1 r1:app1 t1:app1'])
@@ -164,7 +168,7 @@ describe('A delivery to several clients', () => {
     ])
   })
 
-  test('asks for each node with --confirm', async () => {
+  test('asks for each node with --confirm', slowTest(), async () => {
     await s.run('05-pki --confirm', RENEWAL)
     assert.deepEqual([rounds().length, outdated()], [13, []])
   })

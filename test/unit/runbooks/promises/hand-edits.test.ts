@@ -42,7 +42,7 @@ describe('No run starts etcd with a harmful edit', () => {
       },
     )
 
-  test('an edit on a later member refuses a new CA before its question', async () => {
+  test('an edit on a later member refuses a new CA before its question', slowTest(), async () => {
     const w = await secured()
     edit(w, 3, add('force-new-cluster: true'))
     w.asked.length = 0
@@ -50,7 +50,7 @@ describe('No run starts etcd with a harmful edit', () => {
     assert.deepEqual([w.asked, w.log], [[], []])
   })
 
-  test('a rollback does not bring the edit back', async () => {
+  test('a rollback does not bring the edit back', slowTest(), async () => {
     const w = await secured()
     edit(w, 2, add('force-new-cluster: true'))
     const broken = withEtcd(w.demo, { config: { 'auth-token': 'nonsense' } })
@@ -104,7 +104,7 @@ describe('No run starts etcd with a harmful edit', () => {
       assert.match(textOf(w, 2), /^# Managed by/)
     })
 
-  test('a takeover repairs a member that did not start after its rollback', async () => {
+  test('a takeover repairs a member that did not start after its rollback', slowTest(), async () => {
     const w = await builtByHand()
     // The simulated etcd does not start with this word.
     edit(w, 2, add('# nonsense'))
@@ -137,14 +137,21 @@ describe('No run starts etcd with a harmful edit', () => {
     assert.equal(textOf(w, 2), before)
   })
 
-  test('any other edit stops a restart that writes no settings, but an edit of the inventory does not', async () => {
-    const w = await secured()
-    await w.run(restartEtcd, [], edited(w.demo))
-    edit(w, 2, text => text.replace(/quota-backend-bytes: \d+/, 'quota-backend-bytes: 1000'))
-    await assert.rejects(w.run(restartEtcd), { exit: 5, message: /etcd2 has an edit of quota-backend-bytes/ })
-    await w.run(cluster)
-    await w.run(restartEtcd)
-  })
+  test(
+    'any other edit stops a restart that writes no settings, but an edit of the inventory does not',
+    slowTest(),
+    async () => {
+      const w = await secured()
+      await w.run(restartEtcd, [], edited(w.demo))
+      edit(w, 2, text => text.replace(/quota-backend-bytes: \d+/, 'quota-backend-bytes: 1000'))
+      await assert.rejects(w.run(restartEtcd), {
+        exit: 5,
+        message: /etcd2 has an edit of quota-backend-bytes/,
+      })
+      await w.run(cluster)
+      await w.run(restartEtcd)
+    },
+  )
 
   test('a unit that names another file is written again', async () => {
     const w = await secured()
@@ -197,7 +204,7 @@ describe('No run starts etcd with a harmful edit', () => {
     await w.join(smaller(w))
   })
 
-  test('maintenance defragments a member with the edit online', async () => {
+  test('maintenance defragments a member with the edit online', slowTest(), async () => {
     const w = await secured([], {
       functions: { setpriv: () => {} },
       output: (_, script) => (script.startsWith('connected') ? '10.0.9.9:40000' : undefined),

@@ -135,19 +135,23 @@ test('status fails until the client works again', async t => {
   assert.deepEqual(await levels(), [])
 })
 
-test('an upgrade that has broken a client does not go on, and its rollback starts on that machine', async t => {
-  const w: Secured = await secured(['etcd: { version: 3.6.14 }'], {
-    query: (host, query) => {
-      if (!/^output (local_clients|connected_programs)/.test(query)) return
-      return host.name === 'etcd3' && w.on('etcd3').version !== '3.6.14' ? '' : 'kube-apiserver'
-    },
-  })
-  skipWaits(t)
-  const [newer, message] = [withEtcd(w.demo, { version: '3.6.17' }), /^kube-apiserver on etcd3/]
-  await assert.rejects(w.run(upgrade, [], newer), { exit: 1, message })
-  w.asked.length = 0
-  await assert.rejects(w.run(upgrade, [], newer), { exit: 5, message })
-  assert.deepEqual(w.asked, [])
-  await w.run(upgrade, ['--back'])
-  assert.deepEqual(restarted(w), ['etcd2', 'etcd3', 'etcd3', 'etcd2'])
-})
+test(
+  'an upgrade that has broken a client does not go on, and its rollback starts on that machine',
+  slowTest(),
+  async t => {
+    const w: Secured = await secured(['etcd: { version: 3.6.14 }'], {
+      query: (host, query) => {
+        if (!/^output (local_clients|connected_programs)/.test(query)) return
+        return host.name === 'etcd3' && w.on('etcd3').version !== '3.6.14' ? '' : 'kube-apiserver'
+      },
+    })
+    skipWaits(t)
+    const [newer, message] = [withEtcd(w.demo, { version: '3.6.17' }), /^kube-apiserver on etcd3/]
+    await assert.rejects(w.run(upgrade, [], newer), { exit: 1, message })
+    w.asked.length = 0
+    await assert.rejects(w.run(upgrade, [], newer), { exit: 5, message })
+    assert.deepEqual(w.asked, [])
+    await w.run(upgrade, ['--back'])
+    assert.deepEqual(restarted(w), ['etcd2', 'etcd3', 'etcd3', 'etcd2'])
+  },
+)

@@ -4,6 +4,7 @@ import cluster from '../../../../runbooks/04-cluster.ts'
 import backup from '../../../../runbooks/08-backup.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import all from '../../../../runbooks/all.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 import { edited, restarted, secured, statusOf } from './fixture.ts'
 
@@ -26,7 +27,7 @@ describe('Only one run at a time', () => {
     assert.deepEqual([w.log, w.asked], [[], []])
   })
 
-  test('--wait waits until the other run has ended', async () => {
+  test('--wait waits until the other run has ended', slowTest(), async () => {
     const w = await started()
     w.lockedBy.set('etcd1', HOLDER)
     setTimeout(() => w.lockedBy.clear(), 100)
@@ -34,7 +35,7 @@ describe('Only one run at a time', () => {
     assert.equal(restarted(w).length, 3)
   })
 
-  test('a dry run, status and a run with nothing to change need no lock', async () => {
+  test('a dry run, status and a run with nothing to change need no lock', slowTest(), async () => {
     const w = await secured()
     w.lockedBy.set('etcd1', HOLDER)
     assert.equal(await w.run(all), 0)

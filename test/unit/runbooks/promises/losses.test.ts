@@ -22,6 +22,7 @@ import { hasCheckCertificate, inventory, simulateServices } from '../../etcd/net
 import { runningCluster } from '../../etcd/pki/running-cluster.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import type { simulate } from '../../simulation/simulation.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { clusterWith } from '../edits/fixture.ts'
 import { type Secured, secured } from './fixture.ts'
 
@@ -136,13 +137,17 @@ test('the --yes of a rotation or a change of members removes no name from a cert
   assert.deepEqual(w.log, [])
 })
 
-test('a new virtual IP has one question, before the certificates lose the old address', async () => {
-  const { w, inventory } = await clusterWith({ 'virtualAddress.address': '10.0.0.20' })
-  w.asked.length = w.log.length = 0
-  w.onAsked(() => assert.doesNotMatch(w.log.join(), /put_pair/))
-  await w.run(all, [], inventory({ 'virtualAddress.address': '10.0.0.30' }))
-  assert.deepEqual(w.asked, ['This run takes away 10.0.0.20. Continue?'])
-})
+test(
+  'a new virtual IP has one question, before the certificates lose the old address',
+  slowTest(),
+  async () => {
+    const { w, inventory } = await clusterWith({ 'virtualAddress.address': '10.0.0.20' })
+    w.asked.length = w.log.length = 0
+    w.onAsked(() => assert.doesNotMatch(w.log.join(), /put_pair/))
+    await w.run(all, [], inventory({ 'virtualAddress.address': '10.0.0.30' }))
+    assert.deepEqual(w.asked, ['This run takes away 10.0.0.20. Continue?'])
+  },
+)
 
 test('a peer certificate keeps the name that the running members allow', async () => {
   const { w, demo } = await runningCluster()
@@ -174,7 +179,7 @@ test('a client CA is named before it is removed', async () => {
   assert.match(warnings(w), /will lose access .* “demo etcd client CA \w+”$/m)
 })
 
-test('the question of a restart also covers the metrics URLs that end', async () => {
+test('the question of a restart also covers the metrics URLs that end', slowTest(), async () => {
   const w = await secured(['firewall: nftables', 'monitoring: { from: [10.0.0.5] }'])
   w.asked.length = 0
   // The terminal cuts a plan only if the question follows it.
@@ -202,25 +207,29 @@ for (const tool of ['nftables', 'ufw'])
     assert.equal(await blocked('10.0.0.0/16'), '10.0.0.0/8 on port 2379')
   })
 
-test('--adopt names each setting of an unmanaged etcd.yaml that goes or changes, without its value', async () => {
-  const w = await secured()
-  const many = Array.from({ length: 30 }, (_, at) => `own-${at}`)
-  const own = ['max-request-bytes', 'auth-token', ...many].map(key => `${key}: 4194304\n`).join('')
-  const text = w
-    .on('etcd2')
-    .files.get(configFile)!
-    .text!.replace(/^#.*\n/gm, '')
-  w.write('etcd2', configFile, own + text.replace('retention: 1h', 'retention: 72h'), '0640')
-  const command = /put_file \/etc\/etcd\/etcd.yaml/
-  const named = RegExp(
-    `^etcd2: this run removes or changes max-request-bytes, auth-token, ${many.join(', ')} and auto-compaction-retention in /etc/etcd/etcd.yaml$`,
-    'm',
-  )
-  await assertAsks(w, words => w.run(settings, ['--adopt', ...words]), named, command)
-  w.write('etcd2', configFile, own + text, '0640')
-  await w.run(settings, ['--adopt', '--dry-run', '--verbose']).catch(() => {})
-  assert.doesNotMatch(JSON.stringify(w.events), /4194304/)
-})
+test(
+  '--adopt names each setting of an unmanaged etcd.yaml that goes or changes, without its value',
+  slowTest(),
+  async () => {
+    const w = await secured()
+    const many = Array.from({ length: 30 }, (_, at) => `own-${at}`)
+    const own = ['max-request-bytes', 'auth-token', ...many].map(key => `${key}: 4194304\n`).join('')
+    const text = w
+      .on('etcd2')
+      .files.get(configFile)!
+      .text!.replace(/^#.*\n/gm, '')
+    w.write('etcd2', configFile, own + text.replace('retention: 1h', 'retention: 72h'), '0640')
+    const command = /put_file \/etc\/etcd\/etcd.yaml/
+    const named = RegExp(
+      `^etcd2: this run removes or changes max-request-bytes, auth-token, ${many.join(', ')} and auto-compaction-retention in /etc/etcd/etcd.yaml$`,
+      'm',
+    )
+    await assertAsks(w, words => w.run(settings, ['--adopt', ...words]), named, command)
+    w.write('etcd2', configFile, own + text, '0640')
+    await w.run(settings, ['--adopt', '--dry-run', '--verbose']).catch(() => {})
+    assert.doesNotMatch(JSON.stringify(w.events), /4194304/)
+  },
+)
 
 const byHand = (w: Secured, name: string, edit: (text: string) => string) =>
   w.write(

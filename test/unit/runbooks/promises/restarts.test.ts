@@ -202,7 +202,7 @@ describe('Nothing hangs', () => {
 })
 
 describe('Services run in a sandbox', () => {
-  test('all.ts updates the unit of a member whose user namespaces will be disabled', async () => {
+  test('all.ts updates the unit of a member whose user namespaces will be disabled', slowTest(), async () => {
     const w = await secured()
     w.answers['etcd2 output disabled_namespaces'] = 'user boot'
     await w.run(all)

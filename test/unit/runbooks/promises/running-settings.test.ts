@@ -37,7 +37,7 @@ describe('A member runs what its files have', () => {
       await restartsOnlyEtcd2(w, finding)
     })
 
-  test('other arguments, and a replaced binary', async () => {
+  test('other arguments, and a replaced binary', slowTest(), async () => {
     const w = await secured()
     await startWith(w, text => text.replace(`file ${configFile}`, 'file /root/own.yaml'), unitFile)
     await restartsOnlyEtcd2(w, /other arguments/)

@@ -12,6 +12,7 @@ import { certificateRecord, pair, restoredAccessMarker } from '../../../../runbo
 import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { findingsOf } from '../guards/fixture.ts'
 import { adopted, clone, daysAgo, reread } from './fixture.ts'
 
@@ -104,26 +105,34 @@ test('the certificate for health checks must not have the name of a user either'
   })
 })
 
-test('where a server is a user already, status is urgent until the way out has ended', async () => {
-  const w = await withOpenGateway()
-  assert.match(
-    (await finding(w))!,
-    /^fail host-is-user: The server certificate of etcd1 .* without a password/,
-  )
-  assert.match(String(await findingsOf(w, clone(w.demo, { isNew: true }))), /fail host-is-user/)
-  await assert.rejects(w.run(all, ['--dry-run']), { exit: 5, message: new RegExp(NAMED) })
-  await giveAdminItsOwnName(w)
-  assert.match((await finding(w))!, /^fail .*does not list.*unmanagedUsers.*--revoke-unlisted/s)
-  await w.run(access, ['--revoke-unlisted'])
-  assert.equal(await finding(w), undefined)
-})
+test(
+  'where a server is a user already, status is urgent until the way out has ended',
+  slowTest(),
+  async () => {
+    const w = await withOpenGateway()
+    assert.match(
+      (await finding(w))!,
+      /^fail host-is-user: The server certificate of etcd1 .* without a password/,
+    )
+    assert.match(String(await findingsOf(w, clone(w.demo, { isNew: true }))), /fail host-is-user/)
+    await assert.rejects(w.run(all, ['--dry-run']), { exit: 5, message: new RegExp(NAMED) })
+    await giveAdminItsOwnName(w)
+    assert.match((await finding(w))!, /^fail .*does not list.*unmanagedUsers.*--revoke-unlisted/s)
+    await w.run(access, ['--revoke-unlisted'])
+    assert.equal(await finding(w), undefined)
+  },
+)
 
-test('the advice to rename a server certificate includes the restart that the gateway needs', async () => {
-  const w = await withOpenGateway()
-  await giveAdminItsOwnName(w)
-  w.demo.unmanagedUsers = ['member-etcd1']
-  assert.match((await finding(w))!, /another common name.*05-pki.ts.*04-cluster.ts --restart$/s)
-})
+test(
+  'the advice to rename a server certificate includes the restart that the gateway needs',
+  slowTest(),
+  async () => {
+    const w = await withOpenGateway()
+    await giveAdminItsOwnName(w)
+    w.demo.unmanagedUsers = ['member-etcd1']
+    assert.match((await finding(w))!, /another common name.*05-pki.ts.*04-cluster.ts --restart$/s)
+  },
+)
 
 test('--revoke is refused while another client has the same certificate', async () => {
   const w = await withClients()

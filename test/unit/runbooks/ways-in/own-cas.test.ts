@@ -50,20 +50,24 @@ const assertReplaced = (w: World, old: string, message?: string) => {
   )
 }
 
-test('without the block pki, all.ts names the run that gives an adopted cluster its own CAs', async () => {
-  const w = await withoutBlock()
-  const { exit, details }: Problem = await w.run(all).catch(error => error)
-  assert.deepEqual([exit, w.log], [5, []])
-  assert.match(adviceText(details.next), /12-rotate-certificates.ts --ca$/)
+test(
+  'without the block pki, all.ts names the run that gives an adopted cluster its own CAs',
+  slowTest(),
+  async () => {
+    const w = await withoutBlock()
+    const { exit, details }: Problem = await w.run(all).catch(error => error)
+    assert.deepEqual([exit, w.log], [5, []])
+    assert.match(adviceText(details.next), /12-rotate-certificates.ts --ca$/)
 
-  await w.run(rotate, REPLACE)
-  assertReplaced(w, w.ca.certificate)
-  assert.match(w.printed(), /10\.0\.0\.21/, 'it names the address that the certificates lose')
-  await w.run(all)
-  assert.equal(await w.run(all), 0)
-})
+    await w.run(rotate, REPLACE)
+    assertReplaced(w, w.ca.certificate)
+    assert.match(w.printed(), /10\.0\.0\.21/, 'it names the address that the certificates lose')
+    await w.run(all)
+    assert.equal(await w.run(all), 0)
+  },
+)
 
-test('a moved cluster gets new CAs, and its old CA signs neither of them', async () => {
+test('a moved cluster gets new CAs, and its old CA signs neither of them', slowTest(), async () => {
   const w = emptyHosts()
   const old = await authority('ecdsa-p256', daysAgo(1))
   Object.assign(w.demo.pki, { clientCa: old.files, peerCa: old.files })
@@ -135,7 +139,7 @@ test('a lost client CA is replaced together with a peer CA that has its key', sl
   assertReplaced(w, old)
 })
 
-test('with authentication on, the users come before the folders are handed out', async () => {
+test('with authentication on, the users come before the folders are handed out', slowTest(), async () => {
   const w = await withoutBlock()
   w.demo.access = { app: APP }
   w.etcd.users.set('root', ['root']).set('member-etcd1', ['root'])
@@ -160,7 +164,7 @@ test('a killed run resumes with the same CAs', slowTest(), async () => {
   }
 })
 
-test('a run that is killed between the two CAs creates only the second', async () => {
+test('a run that is killed between the two CAs creates only the second', slowTest(), async () => {
   const w = await withoutBlock()
   assert.ok(await killed(w, 0, () => w.run(rotate, REPLACE)))
   for (const end of ['crt', 'key']) rmSync(join(w.demo.pki.directory, `peer-ca.${end}`))
@@ -218,7 +222,7 @@ test('members that allow only the old name of the peers get no new CA', async ()
   assert.equal(existsSync(join(w.demo.pki.directory, 'client-ca.crt')), false)
 })
 
-test('--finish is refused for a client that has connected during the run', async () => {
+test('--finish is refused for a client that has connected during the run', slowTest(), async () => {
   let isConnected = false
   const w = await secured([], {
     output: (_, script) => (isConnected && script.startsWith('connected') ? '10.0.0.99:1' : undefined),

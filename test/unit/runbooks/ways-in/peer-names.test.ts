@@ -127,12 +127,16 @@ for (const { stopped, words } of [
     },
   )
 
-test('an upgrade keeps that name while the members trust a CA that has left the inventory', async () => {
-  const { site, run, required } = await leavingSharedCa()
-  site.settings['etcd.version'] = '3.6.17'
-  await run('10-upgrade')
-  assert.deepEqual(required(), GUARDED)
-})
+test(
+  'an upgrade keeps that name while the members trust a CA that has left the inventory',
+  slowTest(),
+  async () => {
+    const { site, run, required } = await leavingSharedCa()
+    site.settings['etcd.version'] = '3.6.17'
+    await run('10-upgrade')
+    assert.deepEqual(required(), GUARDED)
+  },
+)
 
 test('--adopt keeps that name from settings that the runbooks have not written', slowTest(), async () => {
   const { world, run, required } = await leavingSharedCa()

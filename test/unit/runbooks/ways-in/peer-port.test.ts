@@ -66,7 +66,7 @@ test(
   },
 )
 
-test('04-cluster alone keeps allowed-cn until the old CA has left the members', async () => {
+test('04-cluster alone keeps allowed-cn until the old CA has left the members', slowTest(), async () => {
   const { w, replace, guarded } = await moved()
   await replace('peerCa')
   await w.run(settings)
@@ -76,7 +76,7 @@ test('04-cluster alone keeps allowed-cn until the old CA has left the members', 
   assert.match(JSON.stringify(w.events), /-\s+allowed-cn/)
 })
 
-test('04-cluster in a clone without pki/ keeps allowed-cn for a former client CA', async () => {
+test('04-cluster in a clone without pki/ keeps allowed-cn for a former client CA', slowTest(), async () => {
   const { w, replace, guarded } = await moved()
   await replace('clientCa')
   await w.run(all)

@@ -49,7 +49,7 @@ const shared = async () => {
   return { w, a, fetch, served }
 }
 
-test('--accept-record in a new clone takes no CA for lost that restic has', async () => {
+test('--accept-record in a new clone takes no CA for lost that restic has', slowTest(), async () => {
   const w = await secured()
   const first = withRestic(w.demo)
   await w.run(pki, [], first)
@@ -58,28 +58,32 @@ test('--accept-record in a new clone takes no CA for lost that restic has', asyn
   assert.ok(existsSync(join(second.pki.directory, 'client-ca.key')))
 })
 
-test('each run names the fetch if files in pki/ are missing or expired, and the fetch brings them', async () => {
-  const { w, a, fetch } = await shared()
-  const damages = [
-    ({ pki }: ClusterSpec) => rmSync(pki.directory, { recursive: true }),
-    ({ pki }: ClusterSpec) => rmSync(join(pki.from!, 'etcd3-key.pem')),
-    ({ pki }: ClusterSpec) => w.provide('etcd3', {}, { at: daysAgo(400), into: pki.from }),
-  ]
-  for (const damage of damages) {
-    const b = clone(a)
-    await damage(b)
-    for (const runbook of [pki, all]) {
-      const { exit, details }: Problem = await prepared(runbook, b).catch(error => error)
-      assert.equal(exit, 2)
-      assert.match(adviceText(details.next), /05-pki.ts --fetch/)
+test(
+  'each run names the fetch if files in pki/ are missing or expired, and the fetch brings them',
+  slowTest(),
+  async () => {
+    const { w, a, fetch } = await shared()
+    const damages = [
+      ({ pki }: ClusterSpec) => rmSync(pki.directory, { recursive: true }),
+      ({ pki }: ClusterSpec) => rmSync(join(pki.from!, 'etcd3-key.pem')),
+      ({ pki }: ClusterSpec) => w.provide('etcd3', {}, { at: daysAgo(400), into: pki.from }),
+    ]
+    for (const damage of damages) {
+      const b = clone(a)
+      await damage(b)
+      for (const runbook of [pki, all]) {
+        const { exit, details }: Problem = await prepared(runbook, b).catch(error => error)
+        assert.equal(exit, 2)
+        assert.match(adviceText(details.next), /05-pki.ts --fetch/)
+      }
+      assert.equal(await fetch(b), 1)
+      await prepared(all, b)
+      assert.deepEqual([await w.run(pki, [], b), await fetch(b)], [0, 0])
     }
-    assert.equal(await fetch(b), 1)
-    await prepared(all, b)
-    assert.deepEqual([await w.run(pki, [], b), await fetch(b)], [0, 0])
-  }
-})
+  },
+)
 
-test('an error about another file does not name the fetch', async () => {
+test('an error about another file does not name the fetch', slowTest(), async () => {
   const { a } = await shared()
   const b = clone(a, { isNew: true })
   const { exit, details }: Problem = await prepared(restore, b, '--snapshot', 'nosuch.db').catch(
@@ -89,7 +93,7 @@ test('an error about another file does not name the fetch', async () => {
   assert.doesNotMatch(adviceText(details.next), /--fetch/)
 })
 
-test('the fetch brings a CA that the inventory names in pki/', async () => {
+test('the fetch brings a CA that the inventory names in pki/', slowTest(), async () => {
   const { w, a, fetch } = await shared()
   const at = ({ pki }: ClusterSpec) => ({
     certificate: join(pki.directory, 'own.crt'),
@@ -128,18 +132,22 @@ test('the fetch checks the files that it has brought, and not those that it has 
   assert.equal(await fetch(b), 1)
 })
 
-test('after a load balancer has left, a new certificate for health checks outdates only other clones', async () => {
-  const w = await adopted(['loadBalancers: { lb1: 10.0.0.21, lb2: 10.0.0.22 }'])
-  const a = { ...w.demo, loadBalancers: w.demo.loadBalancers.slice(0, 1) }
-  await w.run(all, [], a)
-  await w.provide('haproxy-check', { commonName: 'check' }, { at: daysAgo(1) })
-  const b = clone(a)
-  await w.run(all, [], a)
-  assert.equal(await w.run(all, [], a), 0)
-  await assert.rejects(w.run(all, [], b), { exit: 5, message: /older than the cluster/ })
-})
+test(
+  'after a load balancer has left, a new certificate for health checks outdates only other clones',
+  slowTest(),
+  async () => {
+    const w = await adopted(['loadBalancers: { lb1: 10.0.0.21, lb2: 10.0.0.22 }'])
+    const a = { ...w.demo, loadBalancers: w.demo.loadBalancers.slice(0, 1) }
+    await w.run(all, [], a)
+    await w.provide('haproxy-check', { commonName: 'check' }, { at: daysAgo(1) })
+    const b = clone(a)
+    await w.run(all, [], a)
+    assert.equal(await w.run(all, [], a), 0)
+    await assert.rejects(w.run(all, [], b), { exit: 5, message: /older than the cluster/ })
+  },
+)
 
-test('a clone that lacks a new CA in pki.from is advised to fetch', async () => {
+test('a clone that lacks a new CA in pki.from is advised to fetch', slowTest(), async () => {
   const { w, a, fetch } = await shared()
   const b = clone(a)
   appendFileSync(join(w.from, 'ca.pem'), (await authority('ecdsa-p256', daysAgo(1))).certificate)
@@ -222,44 +230,48 @@ test('on new machines, a run asks before a new CA locks out the clients of the f
   assert.match(w.asked[0]!, /Create a new client CA\?$/)
 })
 
-test('a fetch warns about each edit that it drops, and not about a directory that is only old', async () => {
-  const { w, demo } = await site()
-  demo.access = { ...demo.access, web: { write: ['/web/'], read: [], all: false, httpGateway: true } }
-  const a = withRestic(demo)
-  await w.run(access, [], a)
-  const edits: Record<string, (directory: string) => void> = {
-    none: () => {},
-    revocation: at => {
-      mkdirSync(join(at, 'revoked'))
-      cpSync(join(at, 'access/web/web.crt'), join(at, 'revoked/web.crt'))
-    },
-    'new password': at => writeFileSync(join(at, 'access/web/password'), 'mine\n'),
-    'deleted password': at => rmSync(join(at, 'access/web/password')),
-    'handed out': at => writeFileSync(join(at, 'access/web/handed-out'), ''),
-  }
-  const [old, yesterday] = [clone(a), daysAgo(1)]
-  a.access = { ...a.access, crm: { write: ['/crm/'], read: [], all: false } }
-  await w.run(access, [], a)
-  // After an operator has left, the team uses another repository.
-  const moved = { ...a, backup: withRestic(demo, 'rest:new').backup }
-  await w.run(run => backUpPki(run), [], moved)
-
-  for (const { backup } of [a, moved])
-    for (const [name, edit] of Object.entries(edits)) {
-      const b: ClusterSpec = { ...clone(old), access: a.access, backup }
-      const { directory } = b.pki
-      for (const path of ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })])
-        utimesSync(join(directory, path), yesterday, yesterday)
-      edit(directory)
-      w.events.length = 0
-      assert.equal(await w.run(pki, ['--fetch'], b), 1)
-      assert.equal(/edits that restic lacks/.test(JSON.stringify(w.events)), name !== 'none', name)
-      assert.ok(
-        !existsSync(join(directory, 'revoked')) &&
-          readFileSync(join(directory, 'access/web/password'), 'utf8') !== 'mine\n',
-      )
+test(
+  'a fetch warns about each edit that it drops, and not about a directory that is only old',
+  slowTest(),
+  async () => {
+    const { w, demo } = await site()
+    demo.access = { ...demo.access, web: { write: ['/web/'], read: [], all: false, httpGateway: true } }
+    const a = withRestic(demo)
+    await w.run(access, [], a)
+    const edits: Record<string, (directory: string) => void> = {
+      none: () => {},
+      revocation: at => {
+        mkdirSync(join(at, 'revoked'))
+        cpSync(join(at, 'access/web/web.crt'), join(at, 'revoked/web.crt'))
+      },
+      'new password': at => writeFileSync(join(at, 'access/web/password'), 'mine\n'),
+      'deleted password': at => rmSync(join(at, 'access/web/password')),
+      'handed out': at => writeFileSync(join(at, 'access/web/handed-out'), ''),
     }
-})
+    const [old, yesterday] = [clone(a), daysAgo(1)]
+    a.access = { ...a.access, crm: { write: ['/crm/'], read: [], all: false } }
+    await w.run(access, [], a)
+    // After an operator has left, the team uses another repository.
+    const moved = { ...a, backup: withRestic(demo, 'rest:new').backup }
+    await w.run(run => backUpPki(run), [], moved)
+
+    for (const { backup } of [a, moved])
+      for (const [name, edit] of Object.entries(edits)) {
+        const b: ClusterSpec = { ...clone(old), access: a.access, backup }
+        const { directory } = b.pki
+        for (const path of ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })])
+          utimesSync(join(directory, path), yesterday, yesterday)
+        edit(directory)
+        w.events.length = 0
+        assert.equal(await w.run(pki, ['--fetch'], b), 1)
+        assert.equal(/edits that restic lacks/.test(JSON.stringify(w.events)), name !== 'none', name)
+        assert.ok(
+          !existsSync(join(directory, 'revoked')) &&
+            readFileSync(join(directory, 'access/web/password'), 'utf8') !== 'mine\n',
+        )
+      }
+  },
+)
 
 test("a fetch warns about a revocation that was uploaded, but that a colleague's copy lacks", async () => {
   const { w, demo, directory } = await site()

@@ -159,7 +159,7 @@ test('new settings for the copy program clear its last failure, and restart a ru
   assert.match(scripts, /libexec.etcd-backup-copy.*reset-failed.*put_file.*try-restart/)
 })
 
-test('status warns if no member has a recent copy', async () => {
+test('status warns if no member has a recent copy', slowTest(), async () => {
   for (const [record, kinds] of [
     [{}, ['no-copy']],
     [manifestAt('06:59'), ['old-copy']],
@@ -174,20 +174,24 @@ test('status warns if no member has a recent copy', async () => {
   }
 })
 
-test('status warns about a failed copy also after a reboot, when systemd has no result', async () => {
-  const isFailed = async (copied: string, units = {}) => {
-    const etcd2 = {
-      texts: { [`${copyState}/copied`]: JSON.stringify(manifestAt(copied)) },
-      outputs: { [listManifests(demo)]: JSON.stringify(manifestAt('08:30')) },
-      units,
+test(
+  'status warns about a failed copy also after a reboot, when systemd has no result',
+  slowTest(),
+  async () => {
+    const isFailed = async (copied: string, units = {}) => {
+      const etcd2 = {
+        texts: { [`${copyState}/copied`]: JSON.stringify(manifestAt(copied)) },
+        outputs: { [listManifests(demo)]: JSON.stringify(manifestAt('08:30')) },
+        units,
+      }
+      const { findings } = await statusWith({ etcd2 }, withRepository('', demo))
+      return findings.some(({ kind }) => kind === 'copy-failed')
     }
-    const { findings } = await statusWith({ etcd2 }, withRepository('', demo))
-    return findings.some(({ kind }) => kind === 'copy-failed')
-  }
-  assert.equal(await isFailed('07:30'), true)
-  assert.equal(await isFailed('08:30'), false)
-  assert.equal(await isFailed('07:30', { [copyService]: { ActiveState: 'activating' } }), false)
-})
+    assert.equal(await isFailed('07:30'), true)
+    assert.equal(await isFailed('08:30'), false)
+    assert.equal(await isFailed('07:30', { [copyService]: { ActiveState: 'activating' } }), false)
+  },
+)
 
 test('another password for the copy of the CAs is tested by the next run', async () => {
   const directory = join(put('client-ca.key', 'key'), '..')
@@ -224,7 +228,7 @@ test('each file in pki/ outdates its copy, except for hidden files', async () =>
   }
 })
 
-test('a fetch that does not help is not advised again', async () => {
+test('a fetch that does not help is not advised again', slowTest(), async () => {
   const { w, demo } = await runningCluster()
   const oldCopy = `case $1 in snapshots) echo '[{"id":"a","time":"2026-01-01"}]' ;; restore) touch "\${4#*=}/serials" ;; esac`
   for (const [script, next] of [

@@ -6,6 +6,7 @@ import { AFTER_DRILL } from '../../../../../runbooks/tasks/09-restore/drill.ts'
 import { restorable } from '../../../runbooks/09-restore/restorable.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { simulate } from '../../../simulation/simulation.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { CHAIN, PLAINTEXT } from '../../../simulation/started.ts'
 import { snapshotOf } from '../fixture.ts'
 import { holding, WRONG_PASSWORD, withRepository } from './fake-restic.ts'
@@ -13,7 +14,7 @@ import { holding, WRONG_PASSWORD, withRepository } from './fake-restic.ts'
 const restoring = (script: string) => restorable(3, of => Object.assign(of, withRepository(script, of)))
 const LATEST = ['--snapshot', 'latest']
 
-test('a copy is restored by its name, or as latest', async () => {
+test('a copy is restored by its name, or as latest', slowTest(), async () => {
   const copy = snapshotOf(41)
   for (const name of [copy.manifest.file, 'latest']) {
     const w = restoring(holding(copy))
@@ -53,7 +54,7 @@ const offers =
     return true
   }
 
-test('latest is refused if two cluster IDs were in use at the same time', async () => {
+test('latest is refused if two cluster IDs were in use at the same time', slowTest(), async () => {
   const w = restoring(withDrill)
   await assert.rejects(w.restore(LATEST), offers())
   await assert.rejects(w.restore([...LATEST, '--set-up']), offers(' --set-up'))
@@ -64,7 +65,7 @@ test('latest is refused if two cluster IDs were in use at the same time', async 
   assert.ok(w.holds(production.manifest))
 })
 
-test('a restore that may be a drill has no advice for production', async () => {
+test('a restore that may be a drill has no advice for production', slowTest(), async () => {
   for (const words of [[], ['--set-up']]) {
     const w = restoring(withDrill)
     await w.restore(['--snapshot', production.manifest.file, ...words])
@@ -97,7 +98,7 @@ test('a backup with a time in the future does not put its cluster ID first', asy
   await assert.rejects(w.restore(LATEST), offers())
 })
 
-test("a drill does not block the latest backup on production's members", async () => {
+test("a drill does not block the latest backup on production's members", slowTest(), async () => {
   const w = restoring(withDrill)
   w.addBackup('etcd1', production)
   await w.restore(LATEST)
@@ -115,16 +116,20 @@ const ON_SPARE = { clusterId: 'd', address: '10.9.9.9' }
 const adviceFor = async (w: ReturnType<typeof restoring>) =>
   adviceText((await w.restore(LATEST).catch(error => error)).details?.next)
 
-test('latest is refused if its cluster ID is new and has other machines, and the advice has the addresses', async () => {
-  const staging = [snapshotOf(31, ON_SPARE), snapshotOf(33, { ...ON_SPARE, clusterId: 'e' })]
-  for (const copies of [staging.slice(0, 1), staging, [snapshotOf(32, ON_OLD), staging[0]!]])
-    assert.match(
-      await adviceFor(restoring(holding(snapshotOf(30, ON_OLD), ...copies))),
-      /not a recommendation.*\nID f, saved .* on etcd1 at 10.0.0.1,.*\nID [de], .* at 10.9.9.9,/s,
-    )
-})
+test(
+  'latest is refused if its cluster ID is new and has other machines, and the advice has the addresses',
+  slowTest(),
+  async () => {
+    const staging = [snapshotOf(31, ON_SPARE), snapshotOf(33, { ...ON_SPARE, clusterId: 'e' })]
+    for (const copies of [staging.slice(0, 1), staging, [snapshotOf(32, ON_OLD), staging[0]!]])
+      assert.match(
+        await adviceFor(restoring(holding(snapshotOf(30, ON_OLD), ...copies))),
+        /not a recommendation.*\nID f, saved .* on etcd1 at 10.0.0.1,.*\nID [de], .* at 10.9.9.9,/s,
+      )
+  },
+)
 
-test('latest follows a restore on the same machines, and new machines after a week', async () => {
+test('latest follows a restore on the same machines, and new machines after a week', slowTest(), async () => {
   for (const earlier of [{ address: ON_SPARE.address }, { at: '2026-11-13T10:00:00Z' }]) {
     const current = snapshotOf(35, ON_SPARE)
     const w = restoring(holding(snapshotOf(34, { ...ON_OLD, ...earlier }), current))
@@ -141,7 +146,7 @@ test('the ID of the running cluster is marked, and comes first', async () => {
   assert.match(JSON.stringify(w.events), /running on your members/)
 })
 
-test("a broken repository does not block a member's backup, but a newer copy does", async () => {
+test("a broken repository does not block a member's backup, but a newer copy does", slowTest(), async () => {
   const [broken, ahead] = [restoring(WRONG_PASSWORD), restoring(holding(snapshotOf(45, { revision: 6 })))]
   for (const w of [broken, ahead]) w.addBackup('etcd1', snapshotOf(44))
   await broken.restore(LATEST)

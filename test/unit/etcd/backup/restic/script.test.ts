@@ -90,7 +90,7 @@ test('only copies of this member and this cluster ID expire', () => {
   )
 })
 
-test('copies from the future do not take the places of other copies', () => {
+test('copies from the future do not take the places of other copies', slowTest(), () => {
   const times = ['2020-01-01T10:00:00.5+01:00', '2999-01-01T10:00:00.123456789Z', '2999-01-02T10:00:00-05:00']
   assert.match(copy({ days: 2, times }).calls, /--keep-last=26 --keep-hourly=26 --keep-daily=32/)
 })
@@ -120,12 +120,12 @@ for (const [title, situation] of [
     assert.doesNotMatch(stderr, /full|append-only/)
   })
 
-test('a member that lacks a private CA names it', () => {
+test('a member that lacks a private CA names it', slowTest(), () => {
   const { stderr } = copy({ fails: ['cat', 'x509: certificate signed by unknown authority'] })
   assert.match(stderr, /"Trust a private CA"/)
 })
 
-test('a lock that cannot be removed is reported, and the copy counts', () => {
+test('a lock that cannot be removed is reported, and the copy counts', slowTest(), () => {
   const { status, stderr, metric } = copy({
     fails: ['dump', 'error in cleanup handler: remove locks/05fb: operation not permitted'],
     code: 0,
@@ -134,7 +134,7 @@ test('a lock that cannot be removed is reported, and the copy counts', () => {
   assert.match(stderr, /the copy is good, but restic cannot remove its locks/)
 })
 
-test('damaged data is not explained as a full repository', () => {
+test('damaged data is not explained as a full repository', slowTest(), () => {
   for (const error of [
     'ciphertext verification failed',
     'load <snapshot/1a>: invalid data returned',

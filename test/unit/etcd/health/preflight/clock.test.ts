@@ -3,11 +3,12 @@ import { test } from 'node:test'
 import access from '../../../../../runbooks/13-client-access.ts'
 import { clockAhead } from '../../../../../runbooks/etcd/health/preflight/clock.ts'
 import { freshCluster, refusal } from '../../../runbooks/guards/fixture.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { clusterWith } from '../status/fixture.ts'
 
 const HOURS = 3_600_000
 
-test('13-client-access issues no certificate while this machine is 8 hours ahead', async () => {
+test('13-client-access issues no certificate while this machine is 8 hours ahead', slowTest(), async () => {
   const w = await freshCluster()
   for (const name of ['etcd1', 'etcd2', 'etcd3', 'lb1'])
     w.answers[`${name} clock`] = { offsetMs: -8 * HOURS, uncertaintyMs: 0 }

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { sh } from '../../../../../lib/steps/script.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { sandbox } from '../../../simulation/sandbox.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { brief, cluster, onlyFinding } from './machines.ts'
 
 const { members } = cluster()
@@ -90,28 +91,32 @@ test('a member may resolve its own name to loopback, and the majority of the oth
   assert.equal((await onlyFinding({ ...all, etcd2 }, named)).because, 'DNS did not answer within 12 s')
 })
 
-test('a lookup that hangs does not hide the other answers', async t => {
+test('a lookup that hangs does not hide the other answers', slowTest(), async t => {
   const { run, read, stub } = sandbox(t)
   stub('getent', 'case $2 in a) printf "::1 STREAM a\\n::1 RAW\\n" ;; b) exec sleep 30 ;; *) exit 2 ;; esac')
   await run([sh`resolve_names 3 b a c`])
   assert.equal(read('printed'), 'a ::1\nb timeout\n')
 })
 
-test('filtered ports are refused in a new cluster, and a warning in an existing cluster', async () => {
-  const prints = { probe_ports: '10.0.0.12/2380 filtered\n10.0.0.12/2379 filtered' }
-  const says = 'no answer from etcd2, port 2379 and 2380'
-  assert.deepEqual(await brief({ etcd1: { prints } }), [`etcd1 fail: ${says}`])
-  const etcd3 = { files: { '/var/lib/etcd/etcd3.etcd/member': true } } as const
-  assert.deepEqual(await brief({ etcd1: { prints }, etcd3 }), [`etcd1 warn: ${says}`])
-  const firewall = { tool: 'nftables' as const, ssh: [] }
-  assert.deepEqual(await brief({ etcd1: { prints } }, cluster({ firewall })), [`etcd1 fail: ${says}`])
-  const etcd2 = { texts: { '/etc/etcd-runbooks/firewall.nft': 'tcp dport 2380 counter drop' } }
-  assert.deepEqual(
-    await brief({ etcd1: { prints }, etcd2 }, cluster({ firewall })),
-    [],
-    'the run updates them',
-  )
-})
+test(
+  'filtered ports are refused in a new cluster, and a warning in an existing cluster',
+  slowTest(),
+  async () => {
+    const prints = { probe_ports: '10.0.0.12/2380 filtered\n10.0.0.12/2379 filtered' }
+    const says = 'no answer from etcd2, port 2379 and 2380'
+    assert.deepEqual(await brief({ etcd1: { prints } }), [`etcd1 fail: ${says}`])
+    const etcd3 = { files: { '/var/lib/etcd/etcd3.etcd/member': true } } as const
+    assert.deepEqual(await brief({ etcd1: { prints }, etcd3 }), [`etcd1 warn: ${says}`])
+    const firewall = { tool: 'nftables' as const, ssh: [] }
+    assert.deepEqual(await brief({ etcd1: { prints } }, cluster({ firewall })), [`etcd1 fail: ${says}`])
+    const etcd2 = { texts: { '/etc/etcd-runbooks/firewall.nft': 'tcp dport 2380 counter drop' } }
+    assert.deepEqual(
+      await brief({ etcd1: { prints }, etcd2 }, cluster({ firewall })),
+      [],
+      'the run updates them',
+    )
+  },
+)
 
 test('ufw is not enabled on top of iptables rules that drop by default', async () => {
   const etcd1 = { prints: { 'iptables -S': 'iptables' } }

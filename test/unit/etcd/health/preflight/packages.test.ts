@@ -4,6 +4,7 @@ import { sh } from '../../../../../lib/steps/script.ts'
 import type { ClusterSpec } from '../../../../../runbooks/etcd/inventory/cluster.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { sandbox } from '../../../simulation/sandbox.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { inventory } from '../../network/fixture.ts'
 import { brief, cluster, foundWith, type Machine, onlyFinding } from './machines.ts'
 
@@ -19,7 +20,7 @@ const tooOld = async (machine: Machine, spec: ClusterSpec = VIRTUAL) =>
     .flatMap(line => /^(\w+) fail: (.*) is too old$/.exec(line)?.slice(1) ?? [])
     .join(' ')
 
-test('only the packages that a host needs must be new enough', async () => {
+test('only the packages that a host needs must be new enough', slowTest(), async () => {
   for (const [machine, spec, expected] of [
     [has('haproxy', '1.8.27'), cluster(), 'lb1 haproxy 1.8.27'],
     [has('haproxy', '2.2.9-2+deb11u6'), VIRTUAL, ''],
@@ -62,7 +63,7 @@ test('the installed version of a package counts, or else the candidate', async t
   assert.deepEqual([await version('apt-get'), await version('dnf')], ['2.0.1', '1.8.27'])
 })
 
-test('an /etc/hosts that cloud-init rewrites is a warning, unless hostsFile is off', async () => {
+test('an /etc/hosts that cloud-init rewrites is a warning, unless hostsFile is off', slowTest(), async () => {
   const etcd1 = { texts: { '/etc/hosts': "# Your system has configured 'manage_etc_hosts' as True.\n" } }
   const { level, message, next } = await onlyFinding({ etcd1 })
   assert.deepEqual([level, message], ['warn', 'cloud-init rewrites /etc/hosts at each boot'])

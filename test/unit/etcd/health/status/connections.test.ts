@@ -6,6 +6,7 @@ import { configFile, pair } from '../../../../../runbooks/etcd/inventory/paths.t
 import { issue } from '../../../../../runbooks/etcd/pki/issue.ts'
 import { remarkText } from '../../../simulation/advice.ts'
 import { sandbox } from '../../../simulation/sandbox.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { authority, spec } from '../../pki/fixtures.ts'
 import { clusterWith, config, NOW, type Overrides, statusWith } from './fixture.ts'
 
@@ -14,20 +15,27 @@ const findingsWith = async (etcd3: Overrides) =>
     .filter(({ kind }) => kind !== 'no-backup')
     .map(finding => `${finding.level} ${finding.kind}: ${remarkText(finding)}`)
 
-test('a source address that the peer certificate lacks is a warning, and then the cause of a missing leader', async () => {
-  const { certificate } = await issue(spec({ sans: ['IP:10.0.0.13'] }), await authority(), NOW)
-  const from = (source: string) => ({
-    texts: {
-      [pair('peer').certificate]: certificate,
-      [configFile]: `${config()}initial-advertise-peer-urls: https://10.0.0.13:2380\n`,
-    },
-    outputs: { 'route get': `10.0.0.11 dev eth0 src ${source} uid 0` },
-  })
-  assert.doesNotMatch(String(await findingsWith(from('10.0.0.13'))), /source-address/)
-  assert.match(String(await findingsWith(from('10.0.0.99'))), /warn source-address: etcd3 .* from 10.0.0.99/)
-  const [first] = await findingsWith({ ...from('10.0.0.99'), status: { leaderId: '0' } })
-  assert.match(first!, /^fail source-address: .*addresses: \[10.0.0.99\].*05-pki/s)
-})
+test(
+  'a source address that the peer certificate lacks is a warning, and then the cause of a missing leader',
+  slowTest(),
+  async () => {
+    const { certificate } = await issue(spec({ sans: ['IP:10.0.0.13'] }), await authority(), NOW)
+    const from = (source: string) => ({
+      texts: {
+        [pair('peer').certificate]: certificate,
+        [configFile]: `${config()}initial-advertise-peer-urls: https://10.0.0.13:2380\n`,
+      },
+      outputs: { 'route get': `10.0.0.11 dev eth0 src ${source} uid 0` },
+    })
+    assert.doesNotMatch(String(await findingsWith(from('10.0.0.13'))), /source-address/)
+    assert.match(
+      String(await findingsWith(from('10.0.0.99'))),
+      /warn source-address: etcd3 .* from 10.0.0.99/,
+    )
+    const [first] = await findingsWith({ ...from('10.0.0.99'), status: { leaderId: '0' } })
+    assert.match(first!, /^fail source-address: .*addresses: \[10.0.0.99\].*05-pki/s)
+  },
+)
 
 const TIMEOUT = 'Error: context deadline exceeded'
 const withOpen = (files: number) => ({ open_files: `${files}\n65536`, busiest_client: '10.0.7.7' })
@@ -37,13 +45,17 @@ test('many open files are a warning that names the client', async () => {
   assert.match(String(await findingsWith({ outputs: withOpen(50_000) })), /^warn open-files: .*10.0.7.7/s)
 })
 
-test('at the limit of open files, status names only that cause, also in its last line', async () => {
-  const etcd3 = { error: TIMEOUT, outputs: { ...withOpen(65_410), health_pages: '{"health":"true"}' } }
-  const findings = await findingsWith(etcd3)
-  assert.equal(findings.length, 1)
-  assert.match(findings[0]!, /^fail open-files: etcd3 runs, but accepts no new clients/)
-  assert.match((await statusWith({ etcd3 })).summary, /but new clients cannot connect to etcd3/)
-})
+test(
+  'at the limit of open files, status names only that cause, also in its last line',
+  slowTest(),
+  async () => {
+    const etcd3 = { error: TIMEOUT, outputs: { ...withOpen(65_410), health_pages: '{"health":"true"}' } }
+    const findings = await findingsWith(etcd3)
+    assert.equal(findings.length, 1)
+    assert.match(findings[0]!, /^fail open-files: etcd3 runs, but accepts no new clients/)
+    assert.match((await statusWith({ etcd3 })).summary, /but new clients cannot connect to etcd3/)
+  },
+)
 
 test('a refusal also names the open files instead of a certificate', async () => {
   const { members } = await clusterWith({

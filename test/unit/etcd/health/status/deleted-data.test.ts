@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { MANAGED } from '../../../../../lib/resources/files.ts'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { answerer, config, DOWN, demo, type Hosts, type Overrides, statusWith } from './fixture.ts'
 
 /** The data directory of a member is gone, and its etcd still runs. */
@@ -33,11 +34,15 @@ test('a member that serves without its data is replaced if the others have a quo
   )
 })
 
-test('if the quorum needs that member, no finding advises 11-members, which would refuse', async () => {
-  const all = await adviceWith({ etcd1: deleted(0), etcd3: lost(2) })
-  assert.equal(all.length, 2)
-  for (const advice of all) assert.match(advice, /^(?!.*11-members).*--from-survivor --keep etcd2$/s)
-})
+test(
+  'if the quorum needs that member, no finding advises 11-members, which would refuse',
+  slowTest(),
+  async () => {
+    const all = await adviceWith({ etcd1: deleted(0), etcd3: lost(2) })
+    assert.equal(all.length, 2)
+    for (const advice of all) assert.match(advice, /^(?!.*11-members).*--from-survivor --keep etcd2$/s)
+  },
+)
 
 test('if no member has its data, the advice restores from the open files', async () => {
   const all = await adviceWith({ etcd1: deleted(0), etcd2: deleted(1), etcd3: lost(2) })

@@ -4,6 +4,7 @@ import { HEADER } from '../../../../../lib/resources/files.ts'
 import { readStatus } from '../../../../../runbooks/etcd/health/status/status.ts'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { manifestAt } from '../../backup/fixture.ts'
 import { patroniAnswer } from '../../clients/patroni-keys.ts'
 import { CLIENTS } from '../../clients/programs.ts'
@@ -190,26 +191,30 @@ test('without a leader, the first advice is to wait, and all members share it', 
   assert.equal(third!.split('→')[1], first!.split('→')[1])
 })
 
-test('a cluster that was set back comes before the start of a member, which may have newer data', async () => {
-  const outputs = { '.json': JSON.stringify(manifestAt('08:00', { clusterId: '7', revision: 99 })) }
-  const honest = answerer(demo.members[0]!) as (query: string) => unknown
-  const etcd1 = {
-    outputs: {
-      member_status: `${honest('output member_status')}\nrevision 42`,
-      'get health': '{"header":{"revision":42}}',
-    },
-  }
-  const [first, second] = (await statusWith({ etcd1, etcd3: { ...DOWN, outputs } })).findings
-  assert.deepEqual([first!.kind, second!.kind], ['cluster-set-back', 'member-down'])
-  assert.match(adviceText(first!.next), /^Stop the clients.*\netcd3 may have newer data.*--snapshot/s)
+test(
+  'a cluster that was set back comes before the start of a member, which may have newer data',
+  slowTest(),
+  async () => {
+    const outputs = { '.json': JSON.stringify(manifestAt('08:00', { clusterId: '7', revision: 99 })) }
+    const honest = answerer(demo.members[0]!) as (query: string) => unknown
+    const etcd1 = {
+      outputs: {
+        member_status: `${honest('output member_status')}\nrevision 42`,
+        'get health': '{"header":{"revision":42}}',
+      },
+    }
+    const [first, second] = (await statusWith({ etcd1, etcd3: { ...DOWN, outputs } })).findings
+    assert.deepEqual([first!.kind, second!.kind], ['cluster-set-back', 'member-down'])
+    assert.match(adviceText(first!.next), /^Stop the clients.*\netcd3 may have newer data.*--snapshot/s)
 
-  const adviceWith = async (etcd2: Hosts[string]) => {
-    const { findings } = await statusWith({ etcd1, etcd2, etcd3: { outputs } })
-    return adviceText(findings.find(({ kind }) => kind === 'cluster-set-back')!.next)
-  }
-  assert.match(await adviceWith(NO_SSH), /etcd2 may have newer data/)
-  assert.doesNotMatch(await adviceWith({}), /newer data/)
-})
+    const adviceWith = async (etcd2: Hosts[string]) => {
+      const { findings } = await statusWith({ etcd1, etcd2, etcd3: { outputs } })
+      return adviceText(findings.find(({ kind }) => kind === 'cluster-set-back')!.next)
+    }
+    assert.match(await adviceWith(NO_SSH), /etcd2 may have newer data/)
+    assert.doesNotMatch(await adviceWith({}), /newer data/)
+  },
+)
 
 test('a full log disk is a finding like a full data disk', async () => {
   const spec = { ...demo, etcd: { ...demo.etcd, walBase: '/wal' } }

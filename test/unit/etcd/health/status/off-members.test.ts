@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { ClusterSpec } from '../../../../../runbooks/etcd/inventory/cluster.ts'
 import { hasChanged } from '../../../../../runbooks/status.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 import { snapshotOf } from '../../backup/fixture.ts'
 import { demo, type Hosts, NO_SSH, statusWith } from './fixture.ts'
@@ -54,7 +55,7 @@ test('a cluster without such a backup stays healthy', async () => {
   assert.equal((await statusWith({})).health, 'healthy')
 })
 
-test('--watch ignores the age of the copy', async () => {
+test('--watch ignores the age of the copy', slowTest(), async () => {
   const [none, old, fresh] = await Promise.all(
     [{}, record(RESTIC, 2), record(RESTIC, 7)].map(etcd1 => statusWith({ etcd1 })),
   )

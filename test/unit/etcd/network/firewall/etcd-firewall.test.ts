@@ -84,7 +84,7 @@ const host = (t: TestContext) => {
 const SSH = "allow 22/tcp comment 'etcd-runbooks: ssh'"
 const PEER = "allow from 10.0.0.12 to any port 2380 proto tcp comment 'etcd-runbooks: peers: etcd2'"
 
-test('ufw gets each rule once, before it is enabled', t => {
+test('ufw gets each rule once, before it is enabled', slowTest(), t => {
   const { run, read, write, rules } = host(t)
   write('etc/firewall.ufw', `# ours\n${SSH}\n${PEER}\n`)
   assert.match(run('check'), /ufw is off\nufw has no rule: allow 22\/tcp\n/)
@@ -162,7 +162,7 @@ test('removing the rules disables ufw first, but only if it was disabled before'
   }
 })
 
-test('nftables: check compares the loaded rules with the file', t => {
+test('nftables: check compares the loaded rules with the file', slowTest(), t => {
   const { run, read, write, remove } = host(t)
   write('etc/firewall.nft', 'one')
   assert.equal(run('check'), 'the rules in nftables differ from the file\n')

@@ -32,7 +32,7 @@ const running = (answers: Answers = {}, more?: More) => {
   }
 }
 
-test('rules are loaded under a timer, one host at a time, and on the leader last', async () => {
+test('rules are loaded under a timer, one host at a time, and on the leader last', slowTest(), async () => {
   const w = running({}, { testLogin: async host => void w.log.push(`${host.name}: login`) })
   await w.run(preflight)
   assert.match(
@@ -178,7 +178,7 @@ test('the rules of a load balancer change, although the members could not connec
   assert.match(JSON.stringify(w.events), /etcd1 cannot connect to lb1/)
 })
 
-test('while a member is down, the rules change, and a wrong rule still rolls back', async () => {
+test('while a member is down, the rules change, and a wrong rule still rolls back', slowTest(), async () => {
   let isWrong = false
   const w = running({}, { testLogin: async () => (isWrong ? unreachable('no login') : undefined) })
   await w.run(preflight)
@@ -194,7 +194,7 @@ test('while a member is down, the rules change, and a wrong rule still rolls bac
   )
 })
 
-test('a member that already accepts no writes need not be healthy after new rules', async () => {
+test('a member that already accepts no writes need not be healthy after new rules', slowTest(), async () => {
   for (const answer of ['stalled', 'memberID:1 alarm:CORRUPT']) {
     const w = running({ 'etcd2 output probe_commit': answer })
     await w.run(partOf(preflight, setNamesAndFirewall))
@@ -210,17 +210,21 @@ test('a member that is unhealthy only with the new rules rolls them back', async
   assert.equal(w.rules(), undefined)
 })
 
-test('an unlisted member keeps its peer rules until it has left, also on a host without rules', async () => {
-  for (const hadRules of [true, false]) {
-    const w = running()
-    const [etcd1, etcd2, etcd3] = NFTABLES.members
-    const withSource = { ...NFTABLES, members: [etcd1!, etcd2!, { ...etcd3!, addresses: ['10.9.0.13'] }] }
-    if (hadRules) await w.run(preflight, ETCD1, withSource)
-    await w.run(partOf(preflight, setNamesAndFirewall), ETCD1, { ...NFTABLES, members: [etcd1!, etcd2!] })
-    assert.match(w.rules()!, /saddr 10.0.0.13 tcp dport 2380 accept/)
-    assert.equal(w.rules()!.includes('saddr 10.9.0.13 tcp dport 2380 accept'), hadRules)
-  }
-})
+test(
+  'an unlisted member keeps its peer rules until it has left, also on a host without rules',
+  slowTest(),
+  async () => {
+    for (const hadRules of [true, false]) {
+      const w = running()
+      const [etcd1, etcd2, etcd3] = NFTABLES.members
+      const withSource = { ...NFTABLES, members: [etcd1!, etcd2!, { ...etcd3!, addresses: ['10.9.0.13'] }] }
+      if (hadRules) await w.run(preflight, ETCD1, withSource)
+      await w.run(partOf(preflight, setNamesAndFirewall), ETCD1, { ...NFTABLES, members: [etcd1!, etcd2!] })
+      assert.match(w.rules()!, /saddr 10.0.0.13 tcp dport 2380 accept/)
+      assert.equal(w.rules()!.includes('saddr 10.9.0.13 tcp dport 2380 accept'), hadRules)
+    }
+  },
+)
 
 test('a closed port is not blamed on rules that match the inventory', async () => {
   const w = running({ 'etcd1 output probe_ports': '10.0.0.21/2379 filtered' })
