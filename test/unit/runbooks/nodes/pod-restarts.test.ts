@@ -47,6 +47,14 @@ describe('The restart of a pod', () => {
     },
   )
 
+  test('names the restart of the kubelet in a plan that edits no manifest', slowTest(), async () => {
+    const s = await withPods()
+    Object.assign(podOn(s, 'app1'), { started: undefined, isStuck: true })
+    renew(s)
+    await s.run(`${ACCESS} --dry-run`)
+    assert.match(JSON.stringify(s.w.events), /The kubelet on 10.0.0.41 restarts if/)
+  })
+
   for (const [age, expected] of [
     ['86400', []],
     ['15', [ADDRESSES.app1, ADDRESSES.app2]],

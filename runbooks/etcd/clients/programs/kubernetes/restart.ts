@@ -1,4 +1,4 @@
-import { failed, type Problem, refused, stopIf, warning } from '../../../../../lib/errors/problem.ts'
+import { failed, notice, type Problem, refused, stopIf, warning } from '../../../../../lib/errors/problem.ts'
 import { type Host, lastLines } from '../../../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../../../lib/steps/script.ts'
 import { names } from '../../../../../lib/util/text.ts'
@@ -55,6 +55,9 @@ const withoutKubelet = (node: Host) =>
     next: 'start the kubelet. Then run the same command again',
   })
 
+const mayRestartKubelet = (node: Host) =>
+  notice(`The kubelet on ${node.name} restarts if it does not start the new pod. All other pods keep running`)
+
 const isReady = ({ delivery }: NodeState) => delivery !== undefined && !delivery.isDown
 /** Such a node has its turn before any ready node. */
 const awaitsRepair = ({ delivery }: NodeState) => delivery?.isDown && delivery.restarts.length > 0
@@ -84,6 +87,7 @@ export function restartRules(
       await stopIf(obstacle(others, one => isReady(one) || Boolean(options.dryRun && awaitsRepair(one))))
       const outage = !isDown && restartOutage(folder)
       await report(outage ? warning(outage) : undefined)
+      if (apiserver.pod?.kubelet?.unit) await report(mayRestartKubelet(node))
       return others.length && !others.some(awaitsRepair) ? { unavailable: notSteady } : {}
     },
   }
