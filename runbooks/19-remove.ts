@@ -2,7 +2,15 @@ import { firstFailure, listOption, refused, runbookCommand, warning } from '../l
 import { MANAGED } from '../lib/resources/files.ts'
 import { onHost } from '../lib/ssh/arguments.ts'
 import { compare } from '../lib/steps/ensure.ts'
-import { type Cluster, type Host, hostsWhere, lastLines, onAll, reachable } from '../lib/steps/host.ts'
+import {
+  type Cluster,
+  type Host,
+  hostsWhere,
+  lastLines,
+  onAll,
+  oneOfEachMachine,
+  reachable,
+} from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { listed, names } from '../lib/util/text.ts'
@@ -86,7 +94,7 @@ export default runbook(
     const { cluster, options, check, change, ensure, rolling } = run
     const hosts = reachable(run.hosts)
     // A member and a load balancer can share a machine.
-    const allMachines = hosts.filter(host => host === hosts.find(({ machine }) => machine === host.machine))
+    const allMachines = oneOfEachMachine(hosts)
 
     const state = await inspect(cluster)
     const members = reachable(state.members)

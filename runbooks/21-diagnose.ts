@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { failed, unreachable, usage } from '../lib/errors/problem.ts'
+import { failed, unreachable } from '../lib/errors/problem.ts'
 import type { Run } from '../lib/steps/run.ts'
+import { requireOneCluster } from './etcd/inventory/cluster.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { measure } from './tasks/21-diagnose/measure.ts'
 import { diagnose } from './tasks/21-diagnose/report.ts'
@@ -30,9 +31,8 @@ export default runbook(
     readOnly: true,
     needsEveryHost: true,
     watches: options => options.own.has('watch'),
-    prepare: (_, { own, cluster = '' }) => {
-      if (own.has('watch') && /^all$|[,/]/.test(cluster))
-        throw usage('--watch shows one cluster at a time', { next: 'name it: --cluster NAME' })
+    prepare: (_, { own, cluster }) => {
+      if (own.has('watch')) requireOneCluster('--watch', cluster)
     },
   },
   async run => {

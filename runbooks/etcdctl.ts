@@ -13,6 +13,7 @@ import { sh, upload } from '../lib/steps/script.ts'
 import { Secret } from '../lib/util/secret.ts'
 import { bytes } from '../lib/util/text.ts'
 import { statusFromMetrics } from './etcd/cluster/member-status.ts'
+import { requireOneCluster } from './etcd/inventory/cluster.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { readsInput, refusalOf, withEndpointsFirst } from './tasks/etcdctl/words.ts'
 
@@ -40,9 +41,8 @@ export default runbook(
     wraps: 'etcdctl',
     targetHosts: 'members',
     watches: () => true,
-    prepare: (_, { cluster = '', words }) => {
-      if (/^all$|[,/]/.test(cluster))
-        throw usage('etcdctl asks one cluster at a time', { next: 'name it: --cluster NAME' })
+    prepare: (_, { cluster, words }) => {
+      requireOneCluster('etcdctl', cluster)
       return stopIf(refusalOf(words))
     },
   },

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { failed, notice, unlessInterrupted, unreachable, usage, warning } from '../lib/errors/problem.ts'
+import { failed, notice, unlessInterrupted, unreachable, warning } from '../lib/errors/problem.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { names } from '../lib/util/text.ts'
+import { requireOneCluster } from './etcd/inventory/cluster.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { journalReader, MOST_LINES, parseSince } from './tasks/logs/journal.ts'
 
@@ -30,9 +31,8 @@ export default runbook(
     readOnly: true,
     targetHosts: 'members',
     watches: ({ own }) => own.has('follow'),
-    prepare: (_, { own, cluster = '' }) => {
-      if (/^all$|[,/]/.test(cluster))
-        throw usage('logs shows one cluster at a time', { next: 'name it: --cluster NAME' })
+    prepare: (_, { own, cluster }) => {
+      requireOneCluster('logs', cluster)
       parseSince(own.get('since') ?? DEFAULT_SINCE.once)
     },
   },

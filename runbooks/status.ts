@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { failed, unreachable, usage } from '../lib/errors/problem.ts'
+import { failed, unreachable } from '../lib/errors/problem.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { count } from '../lib/util/text.ts'
 import { refusesLogin } from './etcd/health/finding.ts'
 import { readStatus } from './etcd/health/status/status.ts'
 import { type Status, statusTable } from './etcd/health/status/table.ts'
+import { requireOneCluster } from './etcd/inventory/cluster.ts'
 import { load } from './etcd/inventory/load.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 
@@ -24,9 +25,8 @@ export default runbook(
     clusters: ({ hosts, cluster, limit, own }) =>
       cluster || limit.length || own.has('watch') ? undefined : load(hosts),
     watches: options => options.own.has('watch'),
-    prepare: (_, { own, cluster = '' }) => {
-      if (own.has('watch') && /^all$|[,/]/.test(cluster))
-        throw usage('--watch shows one cluster at a time', { next: 'name it: --cluster NAME' })
+    prepare: (_, { own, cluster }) => {
+      if (own.has('watch')) requireOneCluster('--watch', cluster)
     },
   },
   async run => {

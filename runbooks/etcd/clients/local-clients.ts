@@ -1,7 +1,7 @@
 import { failed, firstFailure, type Problem } from '../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import { INTEGER } from '../../../lib/steps/answers.ts'
-import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, oneOfEachMachine, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -72,10 +72,7 @@ async function brokenClient(host: Host): Promise<Problem | undefined> {
 }
 
 /** One host of each machine that ssh reaches. */
-export const machinesOf = (cluster: Cluster): Host[] =>
-  reachable(hostsOf(cluster)).filter(
-    (host, at, all) => all.findIndex(one => one.machine === host.machine) === at,
-  )
+export const machinesOf = (cluster: Cluster): Host[] => oneOfEachMachine(reachable(hostsOf(cluster)))
 
 /** The clients that an earlier stop has broken. `stopping` leaves out its own machine, whose next stop may be the repair. */
 export const brokenClients = (cluster: Cluster, stopping?: Host[]): Promise<Problem | undefined>[] =>

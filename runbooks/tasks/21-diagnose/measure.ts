@@ -1,5 +1,5 @@
 import { unlessInterrupted } from '../../../lib/errors/problem.ts'
-import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
+import { type Cluster, oneOfEachMachine, reachable } from '../../../lib/steps/host.ts'
 import { allNodes, hostsOf } from '../../etcd/inventory/cluster.ts'
 import { type ClientLoad, clientConnections, measureClients } from './clients.ts'
 import { type Link, type MemberLoad, measureLinks, measureMember, type Unread, writerOf } from './members.ts'
@@ -20,9 +20,6 @@ export type Measurement = {
   hasAllClients: boolean
   prefixes?: PrefixLoad[]
 }
-
-const oneOfEachMachine = (hosts: Host[]) =>
-  [...Map.groupBy(hosts, ({ machine }) => machine).values()].map(([first]) => first!)
 
 /** The addresses from which several connections have closed. */
 const withShortConnections = (connections: Connection[]) =>
