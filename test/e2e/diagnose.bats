@@ -145,6 +145,18 @@ follower() { for member in etcd2 etcd1; do is_true "$(metric 'etcd_server_is_lea
   first_cause 'logins shop'
 }
 
+@test '--watch notices a member that stops and returns, and ends after Ctrl-C' {
+  latest() { grep '^{"event":"diagnosis"' "$EVENTS" | tail -n 1 | jq -e "$1"; }
+  begin 21-diagnose --watch
+  eventually 30 latest '.obstacles == []'
+  on etcd3 systemctl stop etcd
+  eventually 30 latest '.obstacles[0].message | test("etcd3")'
+  on etcd3 systemctl start etcd
+  eventually 60 latest '.obstacles == [] and all(.causes[]; .level != "fail")'
+  kill -INT "$RUN"
+  ended 0
+}
+
 @test 'with a member down, and without quorum, the other members are measured, and the run fails' {
   on etcd3 systemctl stop etcd
   run -1 runbook 21-diagnose

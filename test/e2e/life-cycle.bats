@@ -107,6 +107,17 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
   grep -q 'alert:' "$ROOT/test/lab/monitoring/$LAB/alerts.yml"
 }
 
+@test "etcdctl and logs work as the admin" {
+  "$ROOT/bin/etcd-runbooks" --hosts "$INVENTORY" etcdctl user list | grep -x root
+  runbook logs --all | grep 'etcd2 .*ready to serve client requests'
+}
+
+# bats test_tags=thorough
+@test "21-diagnose measures each member" {
+  run runbook 21-diagnose --json
+  jq -se '.[] | select(.event == "diagnosis") | .obstacles == [] and (.members | length) == 3' <<<"$output"
+}
+
 # bats test_tags=thorough
 @test "16-move adds a new machine to the cluster, and --back removes it" {
   listed=$(<"$INVENTORY") old=https://$(address etcd1):2379 cas=$ROOT/test/lab/pki/$LAB
