@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Ports, paths, addresses and `install` change on a cluster with a firewall, while clients write through HAProxy.
-# test/unit/runbooks/edits has every key of the inventory, on simulated hosts.
+# test/unit/promises/edits has every key of the inventory, on simulated hosts.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0

@@ -5,7 +5,7 @@ import type { Event, Stamped } from '../../lib/output/events.ts'
 import { attempt } from '../../lib/util/functions.ts'
 import { commandLine } from '../../lib/util/quote.ts'
 import { ROOT } from '../lab/paths.ts'
-import { adviceText, remarkText } from '../unit/simulation/advice.ts'
+import { adviceText, remarkText } from '../simulation/advice.ts'
 import type { TestLab } from './lab.ts'
 
 /** A finished run. `exit` is null after a signal. */

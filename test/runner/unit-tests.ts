@@ -4,7 +4,7 @@ import { join, relative, resolve } from 'node:path'
 import { $ } from 'zx'
 import { commandLine } from '../../lib/util/quote.ts'
 import { ROOT } from '../lab/paths.ts'
-import { IS_SLOW } from '../unit/simulation/slow.ts'
+import { IS_SLOW } from '../simulation/slow.ts'
 import { fromJunit, type Result, textOf } from './bats.ts'
 import { failedFiles, skipsIn, unitFailures } from './failures.ts'
 

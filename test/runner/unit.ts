@@ -3,7 +3,7 @@ import fs, { mkdirSync, rmSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join, resolve } from 'node:path'
 import * as fc from 'fast-check'
-import { MISSING_PKI } from '../unit/simulation/missing-pki.ts'
+import { MISSING_PKI } from '../simulation/missing-pki.ts'
 
 // `unit.ts FILE…` runs test files in one process, because loading the modules takes most of the time.
 // Processes with the same folder in UNIT_CLAIMS share the files: the first that is free takes the next.

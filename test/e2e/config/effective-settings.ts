@@ -15,7 +15,7 @@ import {
   releaseDirectory,
 } from '../../../runbooks/etcd/inventory/paths.ts'
 import { release } from '../../lab/releases.ts'
-import { anySettings } from '../../unit/etcd/config/any-settings.ts'
+import { anySettings } from '../../simulation/any-settings.ts'
 
 // `effective-settings.ts --hosts FILE --ssh CONFIG --etcd VERSION --runs N` writes random settings in each style on a single
 // member. It starts the real unit, and compares the configurations that etcd logs.

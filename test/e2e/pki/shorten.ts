@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { expiringAt } from '../../unit/etcd/pki/expiry.ts'
+import { expiringAt } from '../../simulation/pki/expiry.ts'
 
 // shorten.ts CA_KEY SECONDS: reads a certificate, and prints it with an expiry after this time.
 

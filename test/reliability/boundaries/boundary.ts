@@ -1,5 +1,5 @@
 import type { Event } from '../../../lib/output/events.ts'
-import { hashOf } from '../random.ts'
+import { hashOf } from '../../simulation/random.ts'
 
 /**
  * The moment right before or right after a change. Step numbers and the order of hosts differ from run to run, so a

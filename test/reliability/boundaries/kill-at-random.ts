@@ -1,6 +1,6 @@
 import type { Stamped } from '../../../lib/output/events.ts'
+import { hashOf, randomFrom } from '../../simulation/random.ts'
 import type { Case, Passed, Seen, Suite } from '../case.ts'
-import { hashOf, randomFrom } from '../random.ts'
 import { keyOf, sumOf } from '../results.ts'
 import { beginsChange, endOf } from '../run.ts'
 import { type Command, converge, type Reference, type Scenario, start, withClients } from './reference-run.ts'

@@ -15,8 +15,8 @@ const sampledFiles = (): string[] =>
 
 /** These files take very long. Each shard is a case, so that --resume does not repeat the whole file. */
 const SHARDS: Record<string, number> = {
-  'runbooks/answers/answers.test.ts': 12,
-  'runbooks/failed-reads/every-read.test.ts': 4,
+  'promises/answers/answers.test.ts': 12,
+  'promises/failed-reads/every-read.test.ts': 4,
 }
 
 const runInFull = async (file: string, shard: string): Promise<Outcome> => {

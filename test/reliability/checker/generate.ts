@@ -1,4 +1,4 @@
-import { randomFrom } from '../random.ts'
+import { randomFrom } from '../../simulation/random.ts'
 import { type History, hotKey, type Operation, uniqueKey } from './history.ts'
 import { storeFrom } from './model.ts'
 

@@ -1,4 +1,4 @@
-import { sample } from '../random.ts'
+import { sample } from '../../simulation/random.ts'
 import { type Era, eraOf } from './eras.ts'
 import { type History, isUnique, mayWrite, type Operation } from './history.ts'
 

@@ -1,10 +1,10 @@
 import { chmodSync, rmSync } from 'node:fs'
-import { withLines } from '../../unit/etcd/inventory/helper.ts'
+import { withLines } from '../../simulation/inventory.ts'
 import {
   type CertificateFolder,
   certificateFolder,
   providedCertificates,
-} from '../../unit/etcd/pki/openssl.ts'
+} from '../../simulation/pki/openssl.ts'
 import { type Entry, local, type Verdict } from './entry.ts'
 
 const OWN = withLines(
@@ -63,7 +63,7 @@ const provided = (
 
 const lock = (certs: CertificateFolder) => certs.lock('client-key.pem', 'right')
 
-/** Wrong CA keys and certificates. test/unit/etcd/pki tests more of them. */
+/** Wrong CA keys and certificates. test/unit/runbooks/etcd/pki tests more of them. */
 export const authorities: Entry[] = [
   own(
     '85',

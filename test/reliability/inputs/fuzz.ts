@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { load } from '../../../runbooks/etcd/inventory/load.ts'
 import { example } from '../../docs/inventory-example.ts'
-import { usageError } from '../../unit/etcd/inventory/helper.ts'
+import { usageError } from '../../simulation/inventory.ts'
 import type { Case } from '../case.ts'
 
 /** The example with every key set. */

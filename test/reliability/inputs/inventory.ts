@@ -1,9 +1,9 @@
 import { chmodSync } from 'node:fs'
 import { join } from 'node:path'
-import { withLines, withMembers } from '../../unit/etcd/inventory/helper.ts'
+import { withLines, withMembers } from '../../simulation/inventory.ts'
 import { type Entry, local } from './entry.ts'
 
-/** How a run reports problems with the inventory. test/unit/etcd/inventory tests each message. */
+/** How a run reports problems with the inventory. test/unit/runbooks/etcd/inventory tests each message. */
 export const inventory: Entry[] = [
   local(
     '1',

@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { limiter } from '../../../lib/util/functions.ts'
+import { sample } from '../../simulation/random.ts'
 import type { Lane } from '../case.ts'
-import { sample } from '../random.ts'
 import { keyOf } from '../results.ts'
 import { caseOf } from './entry.ts'
 import { inventoryCases } from './fuzz.ts'

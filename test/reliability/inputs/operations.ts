@@ -1,4 +1,4 @@
-import { withLines } from '../../unit/etcd/inventory/helper.ts'
+import { withLines } from '../../simulation/inventory.ts'
 import { type Entry, local } from './entry.ts'
 
 /** A run with these flags on a good inventory. */

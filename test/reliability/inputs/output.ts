@@ -1,4 +1,4 @@
-import { adviceText, remarkText } from '../../unit/simulation/advice.ts'
+import { adviceText, remarkText } from '../../simulation/advice.ts'
 import type { RunResult } from '../run.ts'
 
 /** All text that an operator sees: errors, warnings, changes and output. */

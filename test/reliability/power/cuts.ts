@@ -3,8 +3,8 @@ import type { Stamped } from '../../../lib/output/events.ts'
 import { diskOf } from '../../lab/disk.ts'
 import { copyDisk } from '../../lab/power.ts'
 import { existing, hostOf } from '../../lab/state.ts'
+import { randomFrom } from '../../simulation/random.ts'
 import type { TestLab } from '../lab.ts'
-import { randomFrom } from '../random.ts'
 import { type RunResult, runToEnd } from '../run.ts'
 import {
   begins,

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { parse } from 'yaml'
 import { Problem } from '../../../lib/errors/problem.ts'
 import { templatesIn, type Values } from '../../../lib/template.ts'
-import { temporaryFolder } from '../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const parent = temporaryFolder()
 

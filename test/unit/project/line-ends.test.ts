@@ -4,8 +4,8 @@ import { copyFileSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { ROOT } from '../../lab/paths.ts'
-import { needs } from '../simulation/needs.ts'
-import { temporaryFolder } from '../simulation/temporary-folder.ts'
+import { needs } from '../../simulation/needs.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 test(
   'a checkout with core.autocrlf has no CRLF, which the shells of the hosts would not accept',

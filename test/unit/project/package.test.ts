@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSy
 import { dirname, join, resolve } from 'node:path'
 import { test } from 'node:test'
 import { ROOT } from '../../lab/paths.ts'
-import { needs } from '../simulation/needs.ts'
-import { slowTest } from '../simulation/slow.ts'
-import { temporaryFolder } from '../simulation/temporary-folder.ts'
+import { needs } from '../../simulation/needs.ts'
+import { slowTest } from '../../simulation/slow.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { brokenLinks } from './docs/links.ts'
 
 const PACKAGE = 'node_modules/etcd-runbooks'

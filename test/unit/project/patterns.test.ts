@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { plain } from '../../../lib/util/text.ts'
-import { slowTest } from '../simulation/slow.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { filesIn, textOf } from './docs/files.ts'
 
 // A host or a client chooses the length of its text. So no pattern may take quadratic time.

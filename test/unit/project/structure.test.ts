@@ -5,13 +5,15 @@ import { test } from 'node:test'
 import { definedIn } from '../../../lib/ssh/shell-functions.ts'
 import { SHELL_FILES } from '../../../runbooks/etcd/launcher/shell-files.ts'
 import { ROOT } from '../../lab/paths.ts'
-import { shellFunctions } from '../simulation/sandbox.ts'
+import { shellFunctions } from '../../simulation/sandbox.ts'
+
+const typeScriptIn = (folder: string) =>
+  readdirSync(ROOT + folder, { recursive: true })
+    .map(path => `${folder}/${path}`)
+    .filter(path => path.endsWith('.ts'))
 
 const sources = new Map(
-  ['lib', 'runbooks']
-    .flatMap(folder => readdirSync(ROOT + folder, { recursive: true }).map(path => `${folder}/${path}`))
-    .filter(path => path.endsWith('.ts'))
-    .map(path => [path, readFileSync(ROOT + path, 'utf8')]),
+  ['lib', 'runbooks'].flatMap(typeScriptIn).map(path => [path, readFileSync(ROOT + path, 'utf8')]),
 )
 const importsOf = (path: string) =>
   [...sources.get(path)!.matchAll(/(?:from |import\()'(\.[^']+)'/g)].map(([, to]) => join(dirname(path), to!))
@@ -51,6 +53,35 @@ test('a file imports only from its own layer and from lower layers, and from no 
     importsOf(from).flatMap(to => (mayUse(from, to) ? [] : `${from} → ${to}`)),
   )
   assert.deepEqual([...withoutLayer, ...wrong], [])
+})
+
+test('the unit tests of each file are in the folder that architecture.md names', () => {
+  const tested = new Set(
+    typeScriptIn('test/unit').flatMap(path => (path.endsWith('.test.ts') ? dirname(path) : [])),
+  )
+  const folderOf = (path: string) => {
+    const isScript = /^runbooks\/(tasks\/|[^/]+$)/.test(path)
+    return `test/unit/${isScript ? `runbooks/${runbookOf(path)}` : dirname(path)}`
+  }
+  // That file only exports the names of other files.
+  const wanted = new Set(
+    sources.keys().flatMap(path => (path === 'runbooks/etcd/index.ts' ? [] : [folderOf(path)])),
+  )
+  assert.deepEqual([...wanted.difference(tested)], [])
+})
+
+test('the unit tests and the reliability suite share only the simulation', () => {
+  const imports = (folder: string, pattern: RegExp) =>
+    typeScriptIn(folder).filter(path => pattern.test(readFileSync(ROOT + path, 'utf8')))
+  const testsOfTools = /^test\/unit\/(test-tools|project)\//
+  assert.deepEqual(
+    [
+      ...imports('test/simulation', /from '[./]+(unit|reliability)\//),
+      ...imports('test/reliability', /from '[./]+unit\//),
+      ...imports('test/unit', /from '[./]+reliability\//).filter(path => !testsOfTools.test(path)),
+    ],
+    [],
+  )
 })
 
 /** The files that change local files without the store of a run, and what they change. Nothing of that is in pki/. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { probeTimeout } from '../../../runbooks/etcd/inventory/probe-timeout.ts'
-import { slowTest } from '../simulation/slow.ts'
+import { slowTest } from '../../simulation/slow.ts'
 import { filesIn, textOf } from './docs/files.ts'
 
 // Each timeout must be long enough for each row of the table in docs/sites.md. All times are in ms.

@@ -5,9 +5,9 @@ import type { Run } from '../../../lib/steps/run.ts'
 import install from '../../../runbooks/01-install.ts'
 import { unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
 import { GUARDS } from '../../../runbooks/etcd/launcher/guards.ts'
-import { circles } from '../simulation/circles.ts'
-import { type More, simulate } from '../simulation/simulation.ts'
-import { withConfig } from '../simulation/started.ts'
+import { circles } from '../../simulation/circles.ts'
+import { type More, simulate } from '../../simulation/simulation.ts'
+import { withConfig } from '../../simulation/started.ts'
 
 /** Empty hosts on which these runbooks are refused with this advice, as long as `holds`. */
 const refusing = (

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOT } from '../../lab/paths.ts'
-import { needs } from '../simulation/needs.ts'
-import { temporaryFolder } from '../simulation/temporary-folder.ts'
+import { needs } from '../../simulation/needs.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 test(
   'a test sees none of the caller’s shell files, locale, umask, git or ssh settings',

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
 import { splitCommands } from '../../../lib/ssh/commands.ts'
-import { cluster } from '../simulation/cluster-spec.ts'
-import { type Call, interpret } from '../simulation/shell.ts'
-import { simulate } from '../simulation/simulation.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
+import { type Call, interpret } from '../../simulation/shell.ts'
+import { simulate } from '../../simulation/simulation.ts'
 
 for (const script of [
   'echo a; false; echo b',

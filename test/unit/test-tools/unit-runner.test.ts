@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ROOT } from '../../lab/paths.ts'
 import { textOf } from '../../runner/bats.ts'
 import { skipsIn, unitFailures } from '../../runner/failures.ts'
-import { temporaryFolder } from '../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 test('a file that fails does not stop the next files, and uncaught errors and skips are reported', () => {
   const folder = temporaryFolder()
@@ -34,7 +34,7 @@ test('SKIP_SLOW leaves out a slow test, and most rows of a slow table', () => {
   writeFileSync(
     file,
     `import { test } from 'node:test'
-    import { slowTest } from '${ROOT}test/unit/simulation/slow.ts'
+    import { slowTest } from '${ROOT}test/simulation/slow.ts'
     test('single', slowTest(), () => {})
     for (let row = 0; row < 10; row++) test('row', slowTest(), () => {})`,
   )

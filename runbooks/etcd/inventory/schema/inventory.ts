@@ -23,7 +23,7 @@ import { jobs } from './jobs.ts'
 import { pki } from './pki.ts'
 
 // This folder defines every key of hosts.yaml. After a change, run: npm run docs
-// A new key also needs a row in test/unit/runbooks/edits/rows.ts.
+// A new key also needs a row in test/unit/promises/edits/rows.ts.
 
 const haproxy = section({
   port: {

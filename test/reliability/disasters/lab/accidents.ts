@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { minorNumber } from '../../../../runbooks/etcd/inventory/releases.ts'
 import { labVersion } from '../../../lab/releases.ts'
-import { sample } from '../../random.ts'
+import { sample } from '../../../simulation/random.ts'
 import { mustRun, outputOf, runToEnd } from '../../run.ts'
 import { putMegabytes, shell, type Testbed } from '../../testbed.ts'
 import type { Disaster } from './disaster.ts'

@@ -3,10 +3,10 @@ import { exec } from 'node:child_process'
 import { promisify } from 'node:util'
 import { type Advice, adviceLines } from '../../../../lib/errors/problem.ts'
 import type { Finding } from '../../../../runbooks/etcd/health/status/table.ts'
+import { followNext, MAX_COMMANDS, type Site } from '../../../simulation/disasters/follow-next.ts'
 import type { Passed } from '../../case.ts'
 import { endOf, errorOf, mustRun, outputOf, startRun } from '../../run.ts'
 import { eventually, shell, type Testbed } from '../../testbed.ts'
-import { followNext, MAX_COMMANDS, type Site } from '../follow-next.ts'
 import { cutOff, dataOf, ETCDCTL, etcdctl, type Fault, OLD_DATA } from './faults.ts'
 
 /** An accident on lab hosts, and the expected result. */

@@ -1,4 +1,4 @@
-import { hashOf, randomFrom } from '../../random.ts'
+import { hashOf, randomFrom } from '../../../simulation/random.ts'
 
 /** What an operator deletes. `$data` is the data directory. */
 export const FILES = {

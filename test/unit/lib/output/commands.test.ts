@@ -5,9 +5,9 @@ import * as fc from 'fast-check'
 import { type Event, emitter } from '../../../../lib/output/events.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { commandLine, quote } from '../../../../lib/util/quote.ts'
-import { anyCodePoint } from '../../simulation/code-points.ts'
-import { installed } from '../../simulation/needs.ts'
-import { slowTest } from '../../simulation/slow.ts'
+import { anyCodePoint } from '../../../simulation/code-points.ts'
+import { installed } from '../../../simulation/needs.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 
 const shells = installed('dash', 'bash --posix', 'bash', 'busybox sh')
 /** The arguments that a shell passes on, separated by NUL. */

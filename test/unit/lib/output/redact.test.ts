@@ -8,9 +8,9 @@ import { file, HEADER } from '../../../../lib/resources/files.ts'
 import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { asked } from '../../simulation/fake-members.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { asked } from '../../../simulation/fake-members.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 const demo = cluster()
 const copy = `upload 'a b' \\\n  -p hunter2`

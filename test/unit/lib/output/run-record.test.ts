@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { beforeEach, test } from 'node:test'
 import type { Event, Stamped } from '../../../../lib/output/events.ts'
 import { runRecord } from '../../../../lib/output/run-record.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 import { progress, stepEnd } from './recorded.ts'
 
 const at = '2026-11-21T06:25:29.123Z'

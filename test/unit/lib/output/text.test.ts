@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { unifiedDiff } from '../../../../lib/output/diff.ts'
 import { ago, bytes, displayWidth, listed, pad, plain, truncate, wrap } from '../../../../lib/util/text.ts'
-import { anyCodePoint } from '../../simulation/code-points.ts'
+import { anyCodePoint } from '../../../simulation/code-points.ts'
 
 test('wide characters take two columns, combining marks none', () => {
   for (const [text, width] of [

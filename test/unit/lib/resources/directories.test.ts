@@ -6,9 +6,9 @@ import { directory } from '../../../../lib/resources/directories.ts'
 import type { Attributes } from '../../../../lib/resources/files.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { needs } from '../../simulation/needs.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
 
 test('every unmanaged file that only its directory protects is listed', needs('root'), async t => {
   const { run, at, read, write } = sandbox(t)

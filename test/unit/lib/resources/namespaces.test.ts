@@ -3,9 +3,9 @@ import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import unit from '../../../../runbooks/02-unit.ts'
 import { unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
-import { simulate } from '../../simulation/simulation.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
+import { simulate } from '../../../simulation/simulation.ts'
 
 test('namespaces are disabled by a limit, by the kernel, or by the last line in sysctl.d', async t => {
   const { run, read, write, stub } = sandbox(t, { '/proc/sys/user': 'work' })

@@ -8,11 +8,11 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { ensureLocalFiles } from '../../../../runbooks/etcd/network/monitoring-files.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { put } from '../../simulation/machine.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
-import { simulate } from '../../simulation/simulation.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { put } from '../../../simulation/machine.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
+import { simulate } from '../../../simulation/simulation.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 test('an unmanaged secret file or link is not replaced', async () => {
   const w = simulate(cluster())

@@ -6,7 +6,7 @@ import { describeCall } from '../../../../lib/ssh/shell-functions.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { render } from '../../../../lib/steps/script.ts'
 import { SHELL_FILES } from '../../../../runbooks/etcd/launcher/shell-files.ts'
-import { call, mine, sandbox } from '../../simulation/sandbox.ts'
+import { call, mine, sandbox } from '../../../simulation/sandbox.ts'
 
 const put = (path: string, text: string, mode = '0640') =>
   call(['put_file', path, ...mine(mode), sha256(text)], text)

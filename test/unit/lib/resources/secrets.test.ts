@@ -5,8 +5,8 @@ import type { Resource } from '../../../../lib/steps/ensure.ts'
 import { sh, upload } from '../../../../lib/steps/script.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { simulate } from '../../simulation/simulation.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { simulate } from '../../../simulation/simulation.ts'
 
 // No pattern of redact.ts matches this secret, and the simulation does not redact.
 const secret = (version = 1) => new Secret(`${HEADER}\nhunter${version}\n`)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { lutimesSync, mkdirSync, symlinkSync, utimesSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import { clearFailedStart } from '../../../../lib/resources/systemd.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
 
 /** A host with a unit in this state for this many seconds, and a changed file. Returns the systemctl calls before its start. */
 const after = async (t: TestContext, state: string, startedAgo: number, now = 'running') => {

@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
-import { stubLog } from '../../simulation/journal.ts'
-import { needs } from '../../simulation/needs.ts'
-import { call, sandbox, shellFunctions } from '../../simulation/sandbox.ts'
+import { stubLog } from '../../../simulation/journal.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { call, sandbox, shellFunctions } from '../../../simulation/sandbox.ts'
 
 const ready = [call(['wait_joined', 'etcd.service'])]
 

@@ -4,9 +4,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { batch } from '../../../../lib/ssh/batch.ts'
-import { shellFunctions } from '../../simulation/sandbox.ts'
-import { withConfig } from '../../simulation/started.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { shellFunctions } from '../../../simulation/sandbox.ts'
+import { withConfig } from '../../../simulation/started.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 const HERE = new URL(import.meta.url).pathname
 

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { splitCommands, withExitCodes, wordsOf } from '../../../../lib/ssh/commands.ts'
 import type { Session } from '../../../../lib/ssh/session.ts'
 import { commandLine } from '../../../../lib/util/quote.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 /** bash reads its rc files if its input is a socket, unless it is a nested shell. */
 const start = (shell: string, text: string) =>

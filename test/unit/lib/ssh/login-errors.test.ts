@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { controlPath, sshArguments } from '../../../../lib/ssh/arguments.ts'
 import { loginError, noRoot, sessionError, sudoRefused } from '../../../../lib/ssh/login-errors.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { needs } from '../../simulation/needs.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 import { localSsh } from './local-ssh.ts'
 
 const folder = temporaryFolder()

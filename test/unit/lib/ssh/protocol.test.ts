@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { type Incoming, resultReader } from '../../../../lib/ssh/protocol.ts'
-import { anyCodePoint } from '../../simulation/code-points.ts'
+import { anyCodePoint } from '../../../simulation/code-points.ts'
 
 const NONCE = 'c0ffee'
 type Piece = { code: number; stdout: string; stderr: string }

@@ -3,8 +3,8 @@ import { type TestContext, test } from 'node:test'
 import { failed, unreachable } from '../../../../lib/errors/problem.ts'
 import { LOGIN_REFUSED } from '../../../../lib/ssh/login-errors.ts'
 import { reconnectable } from '../../../../lib/ssh/reconnect.ts'
-import { member } from '../../simulation/cluster-spec.ts'
-import { fakeConnection } from '../../simulation/fake-hosts.ts'
+import { member } from '../../../simulation/cluster-spec.ts'
+import { fakeConnection } from '../../../simulation/fake-hosts.ts'
 
 const host = member('etcd1', '10.0.0.11')
 const working = fakeConnection(host, () => 'answer')

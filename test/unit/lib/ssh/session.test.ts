@@ -8,9 +8,9 @@ import { keepSessionsAlive } from '../../../../lib/ssh/heartbeat.ts'
 import { loginError } from '../../../../lib/ssh/login-errors.ts'
 import { type ConnectOptions, connect } from '../../../../lib/ssh/session.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { needs } from '../../simulation/needs.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 import { localSsh } from './local-ssh.ts'
 
 const target = { host: '10.0.0.11', user: 'nobody' }

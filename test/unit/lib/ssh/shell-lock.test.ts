@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { installed } from '../../simulation/needs.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { installed } from '../../../simulation/needs.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 import { farShell } from './far-shell.ts'
 
 const exists = async (path: string) => {

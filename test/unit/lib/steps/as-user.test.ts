@@ -3,9 +3,9 @@ import { execSync } from 'node:child_process'
 import { chmodSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import { sha256 } from '../../../../lib/resources/files.ts'
-import { needs } from '../../simulation/needs.ts'
-import { call, sandbox } from '../../simulation/sandbox.ts'
-import { slowTest } from '../../simulation/slow.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { call, sandbox } from '../../../simulation/sandbox.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 
 // Files below the directory of another user. That user is `daemon`, who owns `home`. Only root may read or change `vault`.
 

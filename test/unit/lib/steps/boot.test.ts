@@ -5,8 +5,8 @@ import { logInAfterBoot } from '../../../../lib/steps/boot.ts'
 import { connectCluster } from '../../../../lib/steps/connect.ts'
 import { factCache } from '../../../../lib/steps/facts.ts'
 import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { fakeConnection } from '../../simulation/fake-hosts.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { fakeConnection } from '../../../simulation/fake-hosts.ts'
 
 const waitFor = async (problem: Problem) => {
   const spec = cluster()

@@ -4,8 +4,8 @@ import { failed, type Problem, unreachable } from '../../../../lib/errors/proble
 import type { Host } from '../../../../lib/steps/host.ts'
 import { upload } from '../../../../lib/steps/script.ts'
 import { recheck, waitFor } from '../../../../lib/steps/wait.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { simulate } from '../../simulation/simulation.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { simulate } from '../../../simulation/simulation.ts'
 
 const COMMANDS = [
   { command: 'write /a (0600 root:root)', isSummary: true },

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Connection } from '../../../../lib/ssh/connection.ts'
 import { clusterLock, takeLocks } from '../../../../lib/steps/lock.ts'
-import { slowTest } from '../../simulation/slow.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 
 const since = (seconds: number) => new Date(Date.now() - 1000 * seconds).toISOString()
 const NO_WAIT = { run: 0, orphan: 900 }

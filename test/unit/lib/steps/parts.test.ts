@@ -5,8 +5,8 @@ import { file, HEADER } from '../../../../lib/resources/files.ts'
 import { inParts } from '../../../../lib/steps/parts.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { sh } from '../../../../lib/steps/script.ts'
-import { loaded, withLines } from '../../etcd/inventory/helper.ts'
-import { type Hosts, simulate } from '../../simulation/simulation.ts'
+import { loaded, withLines } from '../../../simulation/inventory.ts'
+import { type Hosts, simulate } from '../../../simulation/simulation.ts'
 
 const demo = loaded(withLines())[0]!
 const paths = Array.from({ length: 60 }, (_, n) => `/file-${n}`)

@@ -11,11 +11,11 @@ import { render, sh, upload } from '../../../../lib/steps/script.ts'
 import { waitFor } from '../../../../lib/steps/wait.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { configFile, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { loaded } from '../../etcd/inventory/helper.ts'
-import { remarkText } from '../../simulation/advice.ts'
-import { runningEtcd } from '../../simulation/etcd.ts'
-import { killedRuns, moments } from '../../simulation/kill.ts'
-import { simulate } from '../../simulation/simulation.ts'
+import { remarkText } from '../../../simulation/advice.ts'
+import { runningEtcd } from '../../../simulation/etcd.ts'
+import { loaded } from '../../../simulation/inventory.ts'
+import { killedRuns, moments } from '../../../simulation/kill.ts'
+import { simulate } from '../../../simulation/simulation.ts'
 
 const demo = loaded(
   'clusters: { demo: { members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 } } }',

@@ -4,10 +4,10 @@ import { firstFailure, refused } from '../../../../lib/errors/problem.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { waitFor } from '../../../../lib/steps/wait.ts'
 import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { exitsWith, fakeCluster } from '../../simulation/fake-hosts.ts'
-import { asked } from '../../simulation/fake-members.ts'
-import { simulate } from '../../simulation/simulation.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { exitsWith, fakeCluster } from '../../../simulation/fake-hosts.ts'
+import { asked } from '../../../simulation/fake-members.ts'
+import { simulate } from '../../../simulation/simulation.ts'
 
 test('a wait shows its reason once, and its error names the limit', async () => {
   const w = simulate(cluster())

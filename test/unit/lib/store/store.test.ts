@@ -5,8 +5,8 @@ import { relative } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { disk } from '../../../../lib/store/disk.ts'
 import { createStore, READ_ONLY_STORE, type Store } from '../../../../lib/store/store.ts'
-import { filesAndTimes } from '../../simulation/plan.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { filesAndTimes } from '../../../simulation/plan.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 const site = (obstacle?: Error) => {
   const root = temporaryFolder()

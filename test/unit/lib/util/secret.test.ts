@@ -4,7 +4,7 @@ import { openSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { fromDescriptor } from '../../../../lib/util/secret.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 test('a pipe that is never closed times out', () => {
   const pipe = `${temporaryFolder()}/pipe`

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { secretsIn } from '../../../../lib/util/secret.ts'
 import { decodeText, parseVariables } from '../../../../lib/util/typed-text.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 for (const [line, value] of [
   ['A="1" # comment', '1'],

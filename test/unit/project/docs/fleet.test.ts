@@ -8,7 +8,7 @@ import { parse } from 'yaml'
 import { parseOptions } from '../../../../lib/cli/options.ts'
 import jobs from '../../../../runbooks/20-jobs.ts'
 import { ROOT } from '../../../lab/paths.ts'
-import { slowTest } from '../../simulation/slow.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 
 const example = (name: string) => readFileSync(`${ROOT}examples/${name}`, 'utf8')
 const folderOf = (t: TestContext) => {

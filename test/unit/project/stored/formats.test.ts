@@ -24,9 +24,9 @@ import { formatRecord, parseRecord, revokedLocally } from '../../../../runbooks/
 import { leafDaysFile } from '../../../../runbooks/etcd/pki/profiles.ts'
 import { revokedOnMembers } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { retiredCas } from '../../../../runbooks/etcd/pki/serial-record.ts'
-import { runningEtcd } from '../../simulation/etcd.ts'
-import { needs } from '../../simulation/needs.ts'
-import { slowTest } from '../../simulation/slow.ts'
+import { runningEtcd } from '../../../simulation/etcd.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { copyFiles, RELEASES, storedBy } from './releases.ts'
 
 // test/stored/record.sh shows what each release has done to its cluster.

@@ -8,11 +8,11 @@ import { listManifests } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { type HostSpec, hostsOf } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
 import { ROOT } from '../../../lab/paths.ts'
-import { simulateServices } from '../../etcd/network/fixture.ts'
-import { type Machine, put } from '../../simulation/machine.ts'
-import { nodeOutput } from '../../simulation/nodes.ts'
-import { editable } from '../../simulation/run-spec.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { simulateServices } from '../../../simulation/load-balancers.ts'
+import { type Machine, put } from '../../../simulation/machine.ts'
+import { nodeOutput } from '../../../simulation/nodes.ts'
+import { editable } from '../../../simulation/run-spec.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 /** The versions that `npm run stored` has recorded, the oldest first. */
 export const RELEASES = readdirSync(`${ROOT}test/stored`)

@@ -1,7 +1,7 @@
 import { binary } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import type { More } from '../../simulation/simulation.ts'
+import { snapshotOf } from '../../../simulation/backups.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import type { More } from '../../../simulation/simulation.ts'
 import { restorable } from './restorable.ts'
 
 export const KEYS = ['--keys', '/a/']

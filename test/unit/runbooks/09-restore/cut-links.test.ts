@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ACCIDENTS } from '../../../reliability/disasters/simulated/accidents.ts'
-import { assertRecovered, recover, siteOf } from '../../../reliability/disasters/simulated/disaster.ts'
-import { simulateHosts } from '../../../reliability/disasters/simulated/hosts.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { slowTest } from '../../simulation/slow.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { ACCIDENTS } from '../../../simulation/disasters/accidents.ts'
+import { assertRecovered, recover, siteOf } from '../../../simulation/disasters/disaster.ts'
+import { simulateHosts } from '../../../simulation/disasters/hosts.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 
 const CUT = /^etcd1 and etcd3 cannot connect to each other$/
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
-import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { killedRuns, moments, rewinding } from '../../simulation/kill.ts'
-import { sandbox, sent } from '../../simulation/sandbox.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { rename } from './data-functions.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { snapshotOf } from '../../../simulation/backups.ts'
+import { rename } from '../../../simulation/data-functions.ts'
+import { killedRuns, moments, rewinding } from '../../../simulation/kill.ts'
+import { sandbox, sent } from '../../../simulation/sandbox.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import { restorable } from './restorable.ts'
 
 type World = ReturnType<typeof restorable>

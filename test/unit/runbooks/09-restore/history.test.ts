@@ -3,7 +3,7 @@ import { type TestContext, test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import { linesOf } from '../../../../lib/util/text.ts'
 import { historyOf, literalStart } from '../../../../runbooks/tasks/09-restore/history.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
 
 /** Above 2^31, as after a few restores. */
 const BASE = 3_000_000_000

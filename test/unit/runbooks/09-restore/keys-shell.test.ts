@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import { ELECTION_PATTERNS } from '../../../../runbooks/etcd/clients/programs/patroni/election-keys.ts'
 import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
 
 test('the history is compared with the chosen revision', async t => {
   const box = sandbox(t)

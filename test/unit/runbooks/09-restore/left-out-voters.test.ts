@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import restore from '../../../../runbooks/09-restore.ts'
-import { ACCIDENTS } from '../../../reliability/disasters/simulated/accidents.ts'
-import { simulateHosts } from '../../../reliability/disasters/simulated/hosts.ts'
+import { ACCIDENTS } from '../../../simulation/disasters/accidents.ts'
+import { simulateHosts } from '../../../simulation/disasters/hosts.ts'
 
 // --keep etcd1, while ssh does not reach some members. A row has the faults of each member, joined by +.
 

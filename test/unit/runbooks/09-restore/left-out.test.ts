@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import backup from '../../../../runbooks/08-backup.ts'
 import status from '../../../../runbooks/status.ts'
-import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { adviceText, remarkText } from '../../simulation/advice.ts'
+import { adviceText, remarkText } from '../../../simulation/advice.ts'
+import { snapshotOf } from '../../../simulation/backups.ts'
 import { restorable } from './restorable.ts'
 
 const restoredWithoutTwo = async () => {

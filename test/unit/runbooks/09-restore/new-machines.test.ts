@@ -7,10 +7,10 @@ import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts
 import { firewallRules } from '../../../../runbooks/etcd/inventory/paths.ts'
 import type { RestoreRun } from '../../../../runbooks/tasks/09-restore/options.ts'
 import { admitNewMachines } from '../../../../runbooks/tasks/09-restore/set-up.ts'
-import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { lose } from '../promises/fixture.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { snapshotOf } from '../../../simulation/backups.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { lose } from '../../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 
 /** Restores a cluster with a firewall. Returns the included runbooks with their hosts, and the advice at the end. */

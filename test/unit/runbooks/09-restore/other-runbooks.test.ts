@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { operationMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { simulate } from '../../simulation/simulation.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { simulate } from '../../../simulation/simulation.ts'
 
 const demo = cluster()
 // A load balancer may share the machine of a member.

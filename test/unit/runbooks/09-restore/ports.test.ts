@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import restore from '../../../../runbooks/09-restore.ts'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { refusal } from '../guards/fixture.ts'
-import { lose, withEtcd } from '../promises/fixture.ts'
+import { snapshotOf } from '../../../simulation/backups.ts'
+import { lose, withEtcd } from '../../promises/fixture.ts'
+import { refusal } from '../etcd/launcher/guards/fixture.ts'
 import { restorable } from './restorable.ts'
 
 const WORDS = ['--snapshot', snapshotOf(0).path]

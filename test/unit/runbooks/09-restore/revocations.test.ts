@@ -6,10 +6,10 @@ import { dataDirectory, pair, revokedFile } from '../../../../runbooks/etcd/inve
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl, encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { completeRevocationList } from '../../../../runbooks/etcd/pki/revocation.ts'
-import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
-import { lose, secured, stopAll } from '../promises/fixture.ts'
+import { snapshotOf } from '../../../simulation/backups.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
+import { lose, secured, stopAll } from '../../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 
 const { path, manifest } = snapshotOf(0)

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { resumeCommand } from '../../../../runbooks/etcd/cluster/unfinished-operation.ts'
 import { configFile, operationMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { snapshotOf } from '../../../simulation/backups.ts'
 import { restorable } from './restorable.ts'
 
 /** Empty machines without settings. Each backup is on this machine, and the first one is restored. */

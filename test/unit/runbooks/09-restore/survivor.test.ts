@@ -3,8 +3,8 @@ import { mkdirSync, utimesSync } from 'node:fs'
 import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import { localBackups } from '../../../../runbooks/etcd/backup/catalog.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
-import { lose } from '../promises/fixture.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
+import { lose } from '../../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 
 for (const newest of ['etcd1', 'etcd2'])

@@ -2,8 +2,8 @@ import { sha256 as checksumOf } from '../../../../lib/resources/files.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
 import { encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
-import { authority, spec } from '../../etcd/pki/fixtures.ts'
-import { entry } from './data-functions.ts'
+import { entry } from '../../../simulation/data-functions.ts'
+import { authority, spec } from '../../../simulation/pki/fixtures.ts'
 
 export const ca = await authority('ecdsa-p256', new Date())
 const sans = [11, 12, 13, 14, 15].map(host => `IP:10.0.0.${host}` as const)

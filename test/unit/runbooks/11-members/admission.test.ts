@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { skipWaits } from '../../promises/fixture.ts'
 import { restorable } from '../09-restore/restorable.ts'
-import { skipWaits } from '../promises/fixture.ts'
 
 const REPLACE = ['--replace', 'etcd2']
 

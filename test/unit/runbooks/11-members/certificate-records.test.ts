@@ -15,13 +15,13 @@ import {
   writeLocalRecord,
 } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { showRetirement } from '../../../../runbooks/tasks/11-members/plan.ts'
-import { clusterWith, entry } from '../../etcd/health/status/fixture.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { FILE_FUNCTIONS, type ShellFunctions } from '../../simulation/machine.ts'
-import { Killed } from '../../simulation/simulation.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
-import { writable } from '../../simulation/writable.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { FILE_FUNCTIONS, type ShellFunctions } from '../../../simulation/machine.ts'
+import { Killed } from '../../../simulation/simulation.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
+import { writable } from '../../../simulation/writable.ts'
+import { clusterWith, entry } from '../etcd/health/status/fixture.ts'
 import { site } from './site.ts'
 
 test('the advice for unrecorded certificates names 12-rotate-certificates only for a CA that it can replace', async () => {

@@ -5,6 +5,8 @@ import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { possibleVoters } from '../../../../runbooks/etcd/health/election.ts'
 import { configFile, pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { removeEntry } from '../../../../runbooks/etcd/service/remove-entry.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { restorable } from '../09-restore/restorable.ts'
 import {
   clusterWith,
   config,
@@ -13,10 +15,8 @@ import {
   type Hosts,
   onAllMembers,
   statusWith,
-} from '../../etcd/health/status/fixture.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { restorable } from '../09-restore/restorable.ts'
-import { refusal } from '../guards/fixture.ts'
+} from '../etcd/health/status/fixture.ts'
+import { refusal } from '../etcd/launcher/guards/fixture.ts'
 
 const idOf = (name: string) => Buffer.from(name).toString('hex')
 const removals = (log: string[]) => log.flatMap(line => /member remove (\w+)/.exec(line)?.[1] ?? [])

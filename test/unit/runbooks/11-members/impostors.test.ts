@@ -4,7 +4,7 @@ import { unlistedMembers } from '../../../../runbooks/etcd/cluster/member-list.t
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { differentMembers } from '../../../../runbooks/etcd/health/other-members.ts'
 import { leavingHosts } from '../../../../runbooks/tasks/11-members/leaving.ts'
-import { clusterWith, demo, entry } from '../../etcd/health/status/fixture.ts'
+import { clusterWith, demo, entry } from '../etcd/health/status/fixture.ts'
 
 // A member chooses its own name and URLs. etcd3 has been removed from the inventory, and wants to stay.
 

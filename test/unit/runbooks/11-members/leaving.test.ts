@@ -4,12 +4,12 @@ import { test } from 'node:test'
 import type { HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { targetFiles } from '../../../../runbooks/etcd/network/scrape-targets.ts'
 import { leavingHosts } from '../../../../runbooks/tasks/11-members/leaving.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { cluster, member as host } from '../../simulation/cluster-spec.ts'
-import { asked, listOf, serving } from '../../simulation/fake-members.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { cluster, member as host } from '../../../simulation/cluster-spec.ts'
+import { asked, listOf, serving } from '../../../simulation/fake-members.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
+import { lose, smaller } from '../../promises/fixture.ts'
 import { restorable } from '../09-restore/restorable.ts'
-import { lose, smaller } from '../promises/fixture.ts'
 
 test('an unlisted member leaves after the cluster name is typed, and its host is retired', async () => {
   const w = restorable(3, ({ etcd }) => Object.assign(etcd, { walBase: '/wal' }))

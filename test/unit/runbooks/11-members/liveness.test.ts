@@ -10,7 +10,7 @@ import { canResumeJoin } from '../../../../runbooks/tasks/11-members/replace.ts'
 import { checkReplacement } from '../../../../runbooks/tasks/11-members/replace-checks.ts'
 import { allowedSettings } from '../../../../runbooks/tasks/11-members/settings.ts'
 import { notGone } from '../../../../runbooks/tasks/19-remove/checks.ts'
-import { clusterWith, DOWN, demo, entry, type Hosts, NO_SSH } from '../../etcd/health/status/fixture.ts'
+import { clusterWith, DOWN, demo, entry, type Hosts, NO_SSH } from '../etcd/health/status/fixture.ts'
 
 // What each caller does with a member that is alive, unknown or dead.
 

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import { sh } from '../../../../lib/steps/script.ts'
-import { call, sandbox, sent } from '../../simulation/sandbox.ts'
+import { call, sandbox, sent } from '../../../simulation/sandbox.ts'
 import { restorable } from '../09-restore/restorable.ts'
 
 const promote = call([

@@ -3,7 +3,7 @@ import pki from '../../../../runbooks/05-pki.ts'
 import { pair, revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
-import type { More } from '../../simulation/simulation.ts'
+import type { More } from '../../../simulation/simulation.ts'
 import { restorable } from '../09-restore/restorable.ts'
 
 const PAIRS = (['server', 'peer', 'client'] as const).map(name => pair(name).certificate)

@@ -10,12 +10,12 @@ import access from '../../../../runbooks/13-client-access.ts'
 import { pair, revokedFile, startedLink } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { restartIfStillConnected, revokeSerials } from '../../../../runbooks/etcd/pki/revocation.ts'
-import { site, TEAMS } from '../../etcd/clients/site.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { asked } from '../../simulation/fake-members.ts'
-import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { withoutEffect } from '../../simulation/without-effect.ts'
+import { site, TEAMS } from '../../../simulation/clients.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { asked } from '../../../simulation/fake-members.ts'
+import { commandsOf, killedRuns, moments } from '../../../simulation/kill.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { withoutEffect } from '../../../simulation/without-effect.ts'
 
 test('each client gets a user, a role and a folder, and a rerun changes nothing', async () => {
   const { w, etcd, directory } = await site()

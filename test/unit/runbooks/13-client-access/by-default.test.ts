@@ -8,12 +8,12 @@ import datadir from '../../../../runbooks/03-datadir.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import all from '../../../../runbooks/all.ts'
-import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
-import { Killed } from '../../simulation/simulation.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { findingsOf } from '../guards/fixture.ts'
-import { emptyHosts } from '../promises/fixture.ts'
-import { adopted, daysAgo, reread } from '../ways-in/fixture.ts'
+import { simulatedUsers, TEAMS } from '../../../simulation/clients.ts'
+import { Killed } from '../../../simulation/simulation.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { emptyHosts } from '../../promises/fixture.ts'
+import { adopted, daysAgo, reread } from '../../promises/ways-in/fixture.ts'
+import { findingsOf } from '../etcd/launcher/guards/fixture.ts'
 
 const WEB = { write: ['/web/'], read: [], all: false, httpGateway: true }
 

@@ -3,10 +3,10 @@ import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import pki from '../../../../runbooks/05-pki.ts'
 import access from '../../../../runbooks/13-client-access.ts'
-import { CLIENTS } from '../../etcd/clients/programs.ts'
-import { site, TEAMS } from '../../etcd/clients/site.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { skipWaits } from '../promises/fixture.ts'
+import { site, TEAMS } from '../../../simulation/clients.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { skipWaits } from '../../promises/fixture.ts'
+import { CLIENTS } from '../etcd/clients/programs.ts'
 
 const RUNNING_PATRONI = {
   '/service/pg/initialize': 1,

@@ -12,10 +12,10 @@ import { NAMESPACE } from '../../../../runbooks/etcd/clients/programs/patroni/se
 import { findPrefixes } from '../../../../runbooks/etcd/clients/search.ts'
 import { readUsersAndRoles } from '../../../../runbooks/etcd/clients/users.ts'
 import { recordFile } from '../../../../runbooks/etcd/pki/local-record.ts'
-import { simulatedUsers, site } from '../../etcd/clients/site.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { findingsOf } from '../guards/fixture.ts'
-import { emptyHosts, type Secured } from '../promises/fixture.ts'
+import { simulatedUsers, site } from '../../../simulation/clients.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { emptyHosts, type Secured } from '../../promises/fixture.ts'
+import { findingsOf } from '../etcd/launcher/guards/fixture.ts'
 
 // These tests count work, because time depends on the machine.
 

@@ -3,10 +3,10 @@ import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import access from '../../../../runbooks/13-client-access.ts'
 import type { Access } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { site } from '../../etcd/clients/site.ts'
-import { Killed } from '../../simulation/simulation.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { findingsOf } from '../guards/fixture.ts'
+import { site } from '../../../simulation/clients.ts'
+import { Killed } from '../../../simulation/simulation.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { findingsOf } from '../etcd/launcher/guards/fixture.ts'
 
 const may = (rights: Partial<Access>): Access => ({ write: [], read: [], all: false, ...rights })
 const [WRITES, NARROW] = [may({ write: ['/a/'] }), may({ write: ['/a/b/'] })]

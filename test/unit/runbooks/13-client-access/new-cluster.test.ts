@@ -3,10 +3,10 @@ import { test } from 'node:test'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import all from '../../../../runbooks/all.ts'
 import { backupTimer } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
-import { Killed } from '../../simulation/simulation.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { emptyHosts } from '../promises/fixture.ts'
+import { simulatedUsers, TEAMS } from '../../../simulation/clients.ts'
+import { Killed } from '../../../simulation/simulation.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { emptyHosts } from '../../promises/fixture.ts'
 
 /** A cluster with clients and authentication that has lost all its data. */
 const lost = async () => {

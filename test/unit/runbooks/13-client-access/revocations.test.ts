@@ -10,12 +10,12 @@ import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { revokedLocally } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { revoke } from '../../../../runbooks/etcd/service/revoke.ts'
-import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
-import { findingsOf } from '../guards/fixture.ts'
-import { secured } from '../promises/fixture.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { simulatedUsers, TEAMS } from '../../../simulation/clients.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
+import { secured } from '../../promises/fixture.ts'
+import { findingsOf } from '../etcd/launcher/guards/fixture.ts'
 
 const serialOf = (pem: string) => inspectCertificate(pem)!.serial
 const serialsOf = (...pems: string[]) => pems.map(serialOf).sort()

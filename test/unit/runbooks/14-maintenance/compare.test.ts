@@ -3,8 +3,8 @@ import { test } from 'node:test'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import { readStatus } from '../../../../runbooks/etcd/health/status/status.ts'
 import { startedLink } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { started } from '../../simulation/started.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { started } from '../../../simulation/started.ts'
 
 /** A cluster above 100 MB that has not compacted since its start. */
 const large = async (hashes: Record<string, number> = {}, logged = '') => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import { largestPrefixes, parseUsage, usageTable } from '../../../../runbooks/tasks/14-maintenance/usage.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
 
 /** Runs `prefix_sizes` on keys with these sizes. `ending` replaces the line that marks a complete read. */
 const usageOf = async (t: TestContext, sizes: Record<string, number>, ending = 'end') => {

@@ -11,14 +11,14 @@ import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts
 import { unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { differsFromInventory, notAdoptable } from '../../../../runbooks/tasks/17-adopt/checks.ts'
-import { authority, spec as certificateSpec, NOW } from '../../etcd/pki/fixtures.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
-import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
-import { killedRuns, moments } from '../../simulation/kill.ts'
-import { planOf } from '../../simulation/plan.ts'
-import type { TestSpec } from '../../simulation/run-spec.ts'
-import { slowTest } from '../../simulation/slow.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { type Answers, asked, withData } from '../../../simulation/fake-members.ts'
+import { killedRuns, moments } from '../../../simulation/kill.ts'
+import { authority, spec as certificateSpec, NOW } from '../../../simulation/pki/fixtures.ts'
+import { planOf } from '../../../simulation/plan.ts'
+import type { TestSpec } from '../../../simulation/run-spec.ts'
+import { slowTest } from '../../../simulation/slow.ts'
 import {
   DEBIAN,
   discovery,

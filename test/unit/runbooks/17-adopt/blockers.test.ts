@@ -3,9 +3,9 @@ import { test } from 'node:test'
 import chalk from 'chalk'
 import { detailLines } from '../../../../lib/output/lines.ts'
 import adopt from '../../../../runbooks/17-adopt.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { FILE } from '../../simulation/fake-hosts.ts'
-import { call, sandbox } from '../../simulation/sandbox.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { FILE } from '../../../simulation/fake-hosts.ts'
+import { call, sandbox } from '../../../simulation/sandbox.ts'
 import { DEBIAN, discovery, unmanaged, withVariables } from './fixture.ts'
 
 test('one dry run lists the blockers of all members and of the guards, each with its advice', async () => {

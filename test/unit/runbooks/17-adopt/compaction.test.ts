@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { lostHistory } from '../../../../runbooks/etcd/cluster/compaction.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { beforeMove } from '../16-move-fixture.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { beforeMove } from '../16-move/fixture.ts'
 import { DEBIAN, discovery, type Setup, unmanaged, withVariables } from './fixture.ts'
 
 const OFF = { 'auto-compaction-retention': '0' }

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import adopt from '../../../../runbooks/17-adopt.ts'
-import { adviceText } from '../../simulation/advice.ts'
-import { FILE } from '../../simulation/fake-hosts.ts'
-import { planOf } from '../../simulation/plan.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { FILE } from '../../../simulation/fake-hosts.ts'
+import { planOf } from '../../../simulation/plan.ts'
 import { DEBIAN, discovery, unmanaged, withUnit, withVariables } from './fixture.ts'
 
 /** Three members with this data directory. The `owned` directories belong to etcd, unless `attributes` differ. */

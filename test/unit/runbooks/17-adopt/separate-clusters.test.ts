@@ -3,8 +3,8 @@ import { test } from 'node:test'
 import preflight from '../../../../runbooks/00-preflight.ts'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { onAllMembers, statusWith } from '../../etcd/health/status/fixture.ts'
-import { adviceText } from '../../simulation/advice.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { onAllMembers, statusWith } from '../etcd/health/status/fixture.ts'
 import { DEBIAN, discovery, OLD_UNIT, outputsOf, unmanaged, withVariables } from './fixture.ts'
 
 // Debian's package starts etcd before it is configured. Each machine then stays a cluster of its own, with the same IDs.

@@ -7,12 +7,12 @@ import { BOOT_ID } from '../../../../lib/steps/boot.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import reboot from '../../../../runbooks/18-reboot.ts'
 import { haproxyConfig, rebootMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { type Answers, hasKeepalived, inventory } from '../../etcd/network/fixture.ts'
-import { killedRuns, moments } from '../../simulation/kill.ts'
-import { planOf } from '../../simulation/plan.ts'
-import { sandbox, sent } from '../../simulation/sandbox.ts'
-import { started } from '../../simulation/started.ts'
-import { skipWaits } from '../promises/fixture.ts'
+import { killedRuns, moments } from '../../../simulation/kill.ts'
+import { type Answers, hasKeepalived, inventory } from '../../../simulation/load-balancers.ts'
+import { planOf } from '../../../simulation/plan.ts'
+import { sandbox, sent } from '../../../simulation/sandbox.ts'
+import { started } from '../../../simulation/started.ts'
+import { skipWaits } from '../../promises/fixture.ts'
 
 const TWO = inventory()
 const ONE = { ...inventory(''), loadBalancers: TWO.loadBalancers.slice(0, 1) }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
 
 const WITHOUT_APT = sh`command() { [ "$2" = dnf ]; }`
 

@@ -4,8 +4,8 @@ import { syncBuiltinESMExports } from 'node:module'
 import { type TestContext, test } from 'node:test'
 import { parseOptions } from '../../../../lib/cli/options.ts'
 import jobs from '../../../../runbooks/20-jobs.ts'
-import { needs } from '../../simulation/needs.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 const INVENTORY = 'clusters: { a: { members: { etcd1: 10.0.0.1 } } }\njobs: { command: cat }'
 

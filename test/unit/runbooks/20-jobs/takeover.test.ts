@@ -6,7 +6,7 @@ import type { JobSettings } from '../../../../runbooks/etcd/inventory/schema/job
 import type { Installed } from '../../../../runbooks/tasks/20-jobs/installed.ts'
 import { planTakeover } from '../../../../runbooks/tasks/20-jobs/takeover.ts'
 import { ROOT } from '../../../lab/paths.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 const STORED = `${ROOT}test/stored/jobs-0.10.0`
 const directory = temporaryFolder()

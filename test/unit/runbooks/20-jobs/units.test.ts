@@ -7,8 +7,8 @@ import { redact } from '../../../../lib/output/redact.ts'
 import { loadJobs } from '../../../../runbooks/etcd/inventory/load-jobs.ts'
 import { requireOnlyRootWrites } from '../../../../runbooks/tasks/20-jobs/machine.ts'
 import { jobFiles, jobService, messageFiles, type Setup } from '../../../../runbooks/tasks/20-jobs/units.ts'
-import { needs } from '../../simulation/needs.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 const folder = temporaryFolder()
 const directory = `${folder}/a %n $HOME "b' \\\nUser=root`

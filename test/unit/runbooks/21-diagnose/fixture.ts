@@ -2,7 +2,7 @@ import type { Cluster, Host } from '../../../../lib/steps/host.ts'
 import { hostsOf } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { measure } from '../../../../runbooks/tasks/21-diagnose/measure.ts'
 import { diagnose } from '../../../../runbooks/tasks/21-diagnose/report.ts'
-import { loaded } from '../../etcd/inventory/helper.ts'
+import { loaded } from '../../../simulation/inventory.ts'
 
 // Prints what `watch_load`, `socket_owners` and `written_keys` would print. diagnose.bats has the real hosts.
 

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, mock } from 'node:test'
 import { parseOptions } from '../../../../lib/cli/options.ts'
 import runbook from '../../../../runbooks/init.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 // Each test runs in an empty directory. ssh has its own known_hosts, and ssh-keyscan answers from files.
 

@@ -8,7 +8,7 @@ import { repositoriesOf } from '../../../../runbooks/etcd/backup/restic/credenti
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
 import { forRun } from '../../../../runbooks/etcd/inventory/run-state.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
-import { needs } from '../../simulation/needs.ts'
+import { needs } from '../../../simulation/needs.ts'
 import {
   files,
   hostKey,

@@ -5,9 +5,9 @@ import { test } from 'node:test'
 import { environmentOf } from '../../../../runbooks/etcd/backup/restic/credentials.ts'
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
 import { ROOT } from '../../../lab/paths.ts'
-import { needs } from '../../simulation/needs.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { modeOf } from '../../simulation/temporary-folder.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { modeOf } from '../../../simulation/temporary-folder.ts'
 import {
   files,
   hostKey,

@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { needs } from '../../simulation/needs.ts'
-import { slowTest } from '../../simulation/slow.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { slowTest } from '../../../simulation/slow.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 import { files, init, inventory, NEW, output, sftp, text, useEmptyDirectories, write } from './fixture.ts'
 
 useEmptyDirectories()

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOT } from '../../../lab/paths.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 /** Runs a command in a fresh clone, on a machine with these programs. apt-get and npm only print their call. */
 const onMachine = (programs: Record<string, string>, command: string) => {

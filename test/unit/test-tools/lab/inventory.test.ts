@@ -7,7 +7,7 @@ import { inventoryText } from '../../../lab/inventory.ts'
 import { knownAs } from '../../../lab/keys.ts'
 import { DEFAULTS, type Settings } from '../../../lab/settings.ts'
 import { withHosts } from '../../../lab/state.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 const release = { version: '3.5.30', architecture: 'amd64', file: '/x', sha256: 'a'.repeat(64) }
 

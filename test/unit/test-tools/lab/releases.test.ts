@@ -4,8 +4,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOT } from '../../../lab/paths.ts'
 import { architecture } from '../../../lab/releases.ts'
-import { needs } from '../../simulation/needs.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 test('no test starts if ETCD_RUNBOOKS_ETCD names a version without an archive', needs('lab'), async () => {
   const [folder, arch] = [temporaryFolder(), await architecture()]

@@ -10,8 +10,8 @@ import { SHA256SUMS } from '../../../../runbooks/etcd/inventory/checksums.ts'
 import { DEFAULT_VERSION } from '../../../../runbooks/etcd/inventory/releases.ts'
 import { ROOT } from '../../../lab/paths.ts'
 import { download } from '../../../official/download.ts'
-import { needs } from '../../simulation/needs.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { needs } from '../../../simulation/needs.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 const BODY = 'not an official archive'
 const SUM = createHash('sha256').update(BODY).digest('hex')

@@ -13,7 +13,7 @@ import {
 } from '../../../reliability/boundaries/boundary.ts'
 import { momentOf } from '../../../reliability/boundaries/kill-at-random.ts'
 import { GROUPS } from '../../../reliability/boundaries/labs.ts'
-import { randomFrom } from '../../../reliability/random.ts'
+import { randomFrom } from '../../../simulation/random.ts'
 
 const step = (runbook: string, n: number, hosts: string[], title = 'a step'): Event => ({
   event: 'step-start',

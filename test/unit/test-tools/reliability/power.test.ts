@@ -14,7 +14,7 @@ import {
   type Steps,
   tornIn,
 } from '../../../reliability/power/durability.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 const folder = (files: Record<string, string>): string => {
   const root = temporaryFolder()

@@ -3,10 +3,10 @@ import { test } from 'node:test'
 import type { Lane, Options } from '../../../reliability/case.ts'
 import { stages } from '../../../reliability/lanes.ts'
 import { optionsOf } from '../../../reliability/options.ts'
-import { sample } from '../../../reliability/random.ts'
 import { junit } from '../../../reliability/report.ts'
 import { type CaseResult, keyOf } from '../../../reliability/results.ts'
 import { planOf, type Round, runLane, wanted } from '../../../reliability/suite.ts'
+import { sample } from '../../../simulation/random.ts'
 
 test('a sample depends only on the seed, and keeps the order', () => {
   const all = Array.from({ length: 100 }, (_, n) => n)

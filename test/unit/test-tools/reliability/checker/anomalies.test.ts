@@ -4,7 +4,7 @@ import { anomalies } from '../../../../reliability/checker/anomalies.ts'
 import { check, layersOf } from '../../../../reliability/checker/check.ts'
 import { madeHistory } from '../../../../reliability/checker/generate.ts'
 import { replay } from '../../../../reliability/checker/model.ts'
-import { randomFrom } from '../../../../reliability/random.ts'
+import { randomFrom } from '../../../../simulation/random.ts'
 
 const SEEDS = Array.from({ length: 15 }, (_, seed) => seed)
 

@@ -3,7 +3,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { gateway, NotDone } from '../../../../reliability/load/gateway.ts'
-import { slowTest } from '../../../simulation/slow.ts'
+import { slowTest } from '../../../../simulation/slow.ts'
 
 /** Sends a request to a temporary server with this handler. */
 const asking = async <T>(answer: RequestListener, ask: (endpoint: string) => Promise<T>): Promise<T> => {
