@@ -87,8 +87,10 @@ test('the unit tests and the reliability suite share only the simulation', () =>
 /** The files that change local files without the store of a run, and what they change. Nothing of that is in pki/. */
 const OTHER_WRITERS = {
   'lib/output/run-record.ts': 'the records of runs',
+  'lib/ssh/key-files.ts': 'the copy of a pasted key in a scratch directory',
   'lib/store/disk.ts': 'what the store names',
   'lib/util/durable.ts': 'what its callers name',
+  'lib/util/scratch.ts': 'a temporary directory',
   'lib/util/untracked.ts': 'what its callers name',
   'runbooks/etcd/backup/fetch.ts': 'fetched backups',
   'runbooks/etcd/backup/restic/new-files.ts': 'the files of init, and known hosts',

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { runbookCommand, usage } from '../../../../lib/errors/problem.ts'
 import { requirePrivate, unreadable } from '../../../../lib/resources/local-files.ts'
+import { keyText } from '../../../../lib/ssh/key-files.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { decodeText, notUtf8, parseVariables } from '../../../../lib/util/typed-text.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
@@ -28,7 +29,7 @@ const readFile = (path: string, { isSecret = true, decode = decodeText } = {}): 
 }
 
 /** An existing repository may have a password of random bytes. Only a variable's limit applies: it cannot have a NUL. */
-const readPassword = (path: string): string => {
+export const readPassword = (path: string): string => {
   const text = readFile(path, { decode: bytes => new TextDecoder().decode(bytes) })
   if (text.includes('\0')) throw notUtf8(path)
   return text.trim()
@@ -77,18 +78,23 @@ export const environmentOf = ({
 export const sshKeysOf = ({ repository, identityFile, knownHostsFile }: Elsewhere) =>
   sftpDestination(repository)
     ? {
-        identity: new Secret(`${readFile(identityFile!).trim()}\n`),
-        knownHosts: new Secret(`${readFile(knownHostsFile!, { isSecret: false }).trim()}\n`),
+        identity: new Secret(readFile(identityFile!, { decode: keyText })),
+        knownHosts: new Secret(readFile(knownHostsFile!, { isSecret: false, decode: keyText })),
       }
     : undefined
 
 /** restic's global flags. Without a cache, every read comes from the repository. */
-export const resticFlags = ({ repository, identityFile, knownHostsFile }: Elsewhere): string[] => {
+export const resticFlags = (
+  { repository, identityFile, knownHostsFile }: Elsewhere,
+  fileAt = (path: string) => path,
+): string[] => {
   const destination = sftpDestination(repository)
   if (!destination) return ['--no-cache']
+  // restic splits its command without an escape character, so the quotes are fixed.
+  const pathOf = (path: string) => `"${fileAt(path).replaceAll('%', '%%')}"`
   const options = [
-    `IdentityFile="${identityFile}"`,
-    `UserKnownHostsFile="${knownHostsFile}"`,
+    `IdentityFile=${pathOf(identityFile!)}`,
+    `UserKnownHostsFile=${pathOf(knownHostsFile!)}`,
     ...['IdentitiesOnly=yes', 'StrictHostKeyChecking=yes', 'UpdateHostKeys=no', 'BatchMode=yes'],
     ...['ConnectTimeout=15', 'ServerAliveInterval=15'],
   ]

@@ -8,17 +8,11 @@ import { type HostKey, scanKeys, trustedKeys } from '../../../../lib/ssh/known-h
 import { SHOW_FINGERPRINTS } from '../../../../lib/ssh/login-errors.ts'
 import type { SshTarget } from '../../../../lib/ssh/target.ts'
 import { command } from '../../../../lib/util/quote.ts'
+import { scratchDirectory } from '../../../../lib/util/scratch.ts'
 import type { RunSpec } from '../../inventory/run-state.ts'
 import { type Elsewhere, sftpServer } from '../../inventory/schema/elsewhere.ts'
 import { repositoriesOf } from './credentials.ts'
-import {
-  createFiles,
-  isMissing,
-  type NewFile,
-  NOTHING_WRITTEN,
-  scratchDirectory,
-  shown,
-} from './new-files.ts'
+import { createFiles, isMissing, type NewFile, NOTHING_WRITTEN, shown } from './new-files.ts'
 
 // Creates a missing knownHostsFile. A server's own answer is never a reason to trust its key.
 

@@ -1,6 +1,5 @@
-import { lstatSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { dirname, join, relative } from 'node:path'
+import { lstatSync, mkdirSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, relative } from 'node:path'
 import { failed, Problem, usage } from '../../../../lib/errors/problem.ts'
 import { sync } from '../../../../lib/util/durable.ts'
 import { attempt } from '../../../../lib/util/functions.ts'
@@ -53,11 +52,4 @@ export const createFiles = (files: NewFile[], verify = () => {}): void => {
     })
   }
   undo.move()
-}
-
-/** A private directory that is removed when the process exits. */
-export const scratchDirectory = (): string => {
-  const directory = mkdtempSync(join(tmpdir(), 'etcd-runbooks-'))
-  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
-  return directory
 }

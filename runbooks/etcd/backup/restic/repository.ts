@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { type Advice, failed, Problem, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
+import { readableBySsh } from '../../../../lib/ssh/key-files.ts'
 import { lastLinesOf } from '../../../../lib/ssh/last-lines.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { limiter } from '../../../../lib/util/functions.ts'
@@ -85,7 +86,7 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
     ...environmentOf(settings).map(([name, value]) => [name, String(value.reveal())]),
   ])
   // In its own process group, restic survives the first Ctrl-C, and its ssh ends with it.
-  const child = spawn('restic', [...words, ...resticFlags(settings)], {
+  const child = spawn('restic', [...words, ...resticFlags(settings, readableBySsh)], {
     env,
     cwd,
     detached: true,

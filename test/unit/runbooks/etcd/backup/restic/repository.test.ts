@@ -10,6 +10,7 @@ import { listManifests } from '../../../../../../runbooks/etcd/backup/manifest.t
 import {
   environmentOf,
   requireOwnPkiPassword,
+  sshKeysOf,
 } from '../../../../../../runbooks/etcd/backup/restic/credentials.ts'
 import { backUpPki } from '../../../../../../runbooks/etcd/backup/restic/pki.ts'
 import {
@@ -53,6 +54,20 @@ test('credentials must be private and valid, and the CAs need their own password
   ] as const)
     assert.throws(() => environmentOf(settings(more)), { exit: 2, message })
   assert.throws(() => requireOwnPkiPassword(settings({ pki: settings() })), /needs its own password/)
+})
+
+test("restic's ssh gets the same key and host keys as the members, also from pasted files", async () => {
+  const prints = `for path in $(printf '%s\\n' "$@" | grep -o '/[^"]*/\\(key\\|known\\)'); do cat "$path"; done`
+  const pasted = {
+    ...fake(prints),
+    repository: 'sftp:me@store:etcd',
+    identityFile: put('key', 'BEGIN\r\nEND'),
+    knownHostsFile: put('known', '\uFEFFstore ssh-ed25519 AAAA'),
+  }
+  const { identity, knownHosts } = sshKeysOf(pasted)!
+  const expected = 'BEGIN\nEND\nstore ssh-ed25519 AAAA\n'
+  assert.equal(`${identity.reveal()}${knownHosts.reveal()}`, expected)
+  assert.equal(await restic(pasted, ['cat'], { timeout: 30, onTimeout: [] }), expected)
 })
 
 test('the login of a REST server goes into the URL', () => {
