@@ -41,7 +41,7 @@ const availability = (cluster: ClusterReading): string => {
 }
 
 /** The last line of a status. */
-export const summarize = (cluster: ClusterReading): string => {
+export const summarize = (cluster: ClusterReading, allLoadBalancers: { name: string }[]): string => {
   const { loadBalancers, clientReads } = cluster
   const sentences = [availability(cluster)]
   const virtualIp = clientReads.find(({ name }) => !name)
@@ -51,6 +51,9 @@ export const summarize = (cluster: ClusterReading): string => {
   const [holder, second] = loadBalancers.filter(({ holdsVirtualIp }) => holdsVirtualIp)
   if (holder && !second && !virtualIp?.error)
     sentences.push(`The virtual IP ${holder.virtualIp} is on ${holder.name}`)
+  const [only, another] = allLoadBalancers
+  if (only && !another && cluster.members.some(isServing) && !clientReads.some(({ error }) => error))
+    sentences.push(`${only.name} is the only load balancer, so its clients tolerate no failure of it`)
   if (cluster.hasAuth === false && !cluster.missingAuth)
     sentences.push('Authentication is off: every client has full access')
   return [...sentences, describeOffMembers(cluster.offMembers)].join('. ')

@@ -73,7 +73,7 @@ Status
   ! There is no good backup yet
       zx runbooks/08-backup.ts --now
 
-1 warning, nothing urgent: 3 of 3 members serve. The cluster tolerates 1 failure. No backup is off the members.
+1 warning, nothing urgent: 3 of 3 members serve. The cluster tolerates 1 failure. lb1 is the only load balancer, so its clients tolerate no failure of it. No backup is off the members.
 `,
   )
 })

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberTable } from '../../../../../../runbooks/etcd/health/status/rows.ts'
 import { readStatus } from '../../../../../../runbooks/etcd/health/status/status.ts'
+import { member } from '../../../../../simulation/cluster-spec.ts'
 import { clusterWith, DOWN, demo, entry, type Hosts, NO_SSH, onAllMembers, statusWith } from './fixture.ts'
 
 const NO_LEADER = { status: { leaderId: '0' }, list: false } as const
@@ -64,11 +65,26 @@ const CASES: [string, Hosts, RegExp][] = [
 for (const [title, hosts, pattern] of CASES)
   test(`status summary: ${title}`, async () => {
     const { health, members, summary } = await statusWith(hosts)
-    assert.match(`${health}, ${members[2]?.role}: ${summary.replace(/\. No backup is .*/, '')}`, pattern)
+    assert.match(
+      `${health}, ${members[2]?.role}: ${summary.replace(/\. (lb1|No backup) is .*/, '')}`,
+      pattern,
+    )
+  })
+
+for (const count of [1, 2])
+  test(`status summary: ${count} load balancers`, async () => {
+    const loadBalancers = ['lb1', 'lb2']
+      .slice(0, count)
+      .map((name, at) => member(name, `10.0.0.2${at + 1}`, { role: 'loadBalancer' }))
+    const { summary } = await statusWith({ lb2: NO_SSH }, { ...demo, loadBalancers })
+    assert.equal(
+      /lb1 is the only load balancer, so its clients tolerate no failure/.test(summary),
+      count === 1,
+    )
   })
 
 test('status summary: a single member', async () => {
-  const single = { ...demo, members: demo.members.slice(0, 1) }
+  const single = { ...demo, members: demo.members.slice(0, 1), loadBalancers: [] }
   const { summary } = await statusWith({ etcd1: { list: [entry(1)] } }, single)
   assert.equal(summary, '1 of 1 members serves. If it fails, writes stop. No backup is off the members')
 })
@@ -116,9 +132,9 @@ test('authentication that is off is urgent, unless the inventory has authenticat
   const USERS = 'users {"users":["team"]}\nuser team {"roles":["root"]}\ncomplete'
   const withClients = { ...demo, access: { team: { all: true, read: [], write: [] } } }
   for (const [spec, answer, expected] of [
-    [withClients, 'off', /^degraded authentication-off .*1 failure$/],
+    [withClients, 'off', /^degraded authentication-off .*1 failure\. lb1/],
     [withClients, '', /^healthy authentication-unknown /],
-    [withClients, 'on', /^healthy {2}.*1 failure$/],
+    [withClients, 'on', /^healthy {2}.*1 failure\. lb1/],
     [{ ...withClients, authentication: false }, 'off', /^healthy {2}.*Authentication is off/],
     [demo, 'off', /^degraded authentication-off /],
     [
@@ -132,7 +148,7 @@ test('authentication that is off is urgent, unless the inventory has authenticat
       spec,
     )
     assert.match(
-      `${health} ${findings.flatMap(({ kind }) => (kind.startsWith('auth') ? kind : []))} ${summary.replace(/\. No backup is .*/, '')}`,
+      `${health} ${findings.flatMap(({ kind }) => (kind.startsWith('auth') ? kind : []))} ${summary.replace(/\. (lb1|No backup) is .*/, '')}`,
       expected,
     )
   }
