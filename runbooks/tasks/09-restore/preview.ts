@@ -68,7 +68,7 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
       : latest && notice(`latest is ${latest.manifest.file}`),
   )
   const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
-  table({ columns, rows, optional: ['CLUSTER ID', 'SAVED', 'COMPARED TO NOW'] })
+  table({ columns, rows, optional: ['CLUSTER ID', 'WHERE', 'REVISION', 'KEYS'] })
   const hasForgery = copies.some(backup => isAmbiguous(backup, byName.get(backup.manifest.file)!))
   if (hasForgery) await report(warning('Different backups have the same name', { next: FORGED_COPY }))
   await report(unlisted)

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { Chalk } from 'chalk'
 import type { Problem } from '../../../../lib/errors/problem.ts'
+import type { Layout } from '../../../../lib/output/screen.ts'
+import { tableLines } from '../../../../lib/output/table.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { findById } from '../../../../runbooks/etcd/backup/catalog.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
@@ -96,6 +99,11 @@ test('the list shows backups on members and on this machine, also with a member 
     ],
   )
   assert.match(JSON.stringify(w.events), /etcd3 is unreachable, so its backups are not listed/)
+  const table = w.events.find(event => event.event === 'table')!
+  assert.match(
+    tableLines({ width: 80, paint: new Chalk({ level: 0 }) } as Layout, table)[0]!,
+    /NAME +SAVED +COMPARED TO NOW$/,
+  )
 })
 
 test('an unknown backup name restores nothing', async () => {
