@@ -108,9 +108,10 @@ without_restart() {
   rclone serve --help | grep -qw s3 ||
     skip "needs 'rclone serve s3', which Debian's build lacks. Put rclone 1.65 or newer into /usr/local/bin"
   on lb2 sudo install /dev/stdin /usr/local/bin/rclone <"$(command -v rclone)"
-  on lb2 sudo systemd-run rclone serve s3 --addr :9000 --auth-key YOUR-KEY-ID,YOUR-SECRET-KEY /srv
+  on lb2 sudo systemd-run rclone serve s3 --addr :9000 --auth-key YOUR-KEY-ID,YOUR-SECRET-KEY --auth-key SECOND-KEY-ID,SECOND-SECRET-KEY /srv
   eventually 30 curl --noproxy '*' "http://$NET.102:9000"
   without_restart task 'Copy the backups to S3'
+  run -1 as_root etcd1 grep -r SECOND /etc/etcd
   for bucket in etcd etcd-pki; do [ -n "$(as_root lb2 ls /srv/$bucket/snapshots)" ]; done
   billing_restarted 0
 }
