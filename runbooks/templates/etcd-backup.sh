@@ -259,8 +259,6 @@ prune() {
   done <"$WORK/all"
 }
 
-# The services of 0.10.0 call this, and a run replaces them after this program.
-[ "$*" != metrics ] || exec "$0-metrics"
 [ $# = 0 ] || die 2 'usage: etcd-backup'
 # During an upgrade with packages, a member has no etcdutl until its own turn.
 if [ ! -x "$RESTORER" ] && "$ETCDCTL" version 2>&1 | grep -q '^etcdctl version: 3\.4\.'; then RESTORER=$ETCDCTL; fi

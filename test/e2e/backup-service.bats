@@ -6,8 +6,6 @@ bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
 
-RELEASED=5f65024a # 0.10.0
-
 setup_file() {
   lab_up e2e-backup-service --lbs 0
   alter '/^    members:$/i\    backup: { copy: "cp $SNAPSHOT /srv/offsite/", schedule: yearly }'
@@ -29,30 +27,6 @@ END
   on etcd1 systemctl start etcd-backup
   run on etcd1 sh -c 'rm /usr/local/bin/flock /usr/local/bin/base64; cat /srv/flock /srv/base64'
   [[ ${lines[0]} == '19 idle' && ${lines[1]} == '0 best-effort'* ]]
-}
-
-@test "the backups and their metrics work after each file of an update from 0.10.0" {
-  git -C "$ROOT" cat-file -e "$RELEASED" || skip 'needs the history of the repository'
-  local old=$BATS_TEST_TMPDIR/old metrics=/var/lib/prometheus/node-exporter/etcd.prom file
-  local program=/opt/etcd/libexec/etcd-backup unit=/etc/systemd/system/etcd-backup.service
-  mkdir "$old" && git -C "$ROOT" archive "$RELEASED" | tar -xC "$old" && ln -s "$ROOT/node_modules" "$old"
-  on etcd1 sh -c "mkdir /srv/new && cp -p $program $program-metrics $unit /srv/new && rm $program-metrics"
-  "$old/bin/zx" "$old/runbooks/08-backup.ts" --hosts "$INVENTORY" --limit etcd1 --yes
-  runbook status --quiet
-  run -10 runbook all --dry-run
-  [[ $output == *"$program-metrics"*"$unit"* ]]
-
-  # The order of 08-backup.
-  for file in $program-metrics $program $unit; do
-    on etcd1 sh -c "cp -p /srv/new/${file##*/} $file && systemctl daemon-reload && rm -f $metrics"
-    on etcd1 systemctl start etcd-backup
-    on etcd1 grep -E '^etcd_backup_last_success.* [0-9]{10}$' $metrics
-  done
-  unchanged all
-
-  "$old/bin/zx" "$old/runbooks/08-backup.ts" --hosts "$INVENTORY" --limit etcd1 --yes
-  runbook all --yes
-  unchanged all
 }
 
 @test "a backup.copy that works on no member fails status until one copy is good, and blocks no runbook" {

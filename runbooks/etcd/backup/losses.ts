@@ -19,12 +19,8 @@ const fewerKept = (program: string, variable: string, key: string, wanted: numbe
   return Number(now) > wanted ? [protection(`the retention of ${now} backups (${key} is ${wanted})`)] : []
 }
 
-/** The quoted command. It can hold a password, so no message has it. In the program of 0.10.0, TEXTFILES follows it. */
-const copyCommandIn = (program: string) =>
-  program
-    .split(/\n(?:TEXTFILES|STEP_TIMEOUT)=/)[0]!
-    .match(/^COPY=(.*)/ms)?.[1]
-    ?.replace(/^''$/, '')
+/** The quoted command. It can hold a password, so no message has it. */
+const copyCommandIn = (program: string) => /^COPY=(?!''$)(.*)/m.exec(program)?.[1]
 
 /** `wanted` is the text of the new program. */
 export async function backupProgramLosses(host: Host, wanted: string): Promise<Loss[]> {

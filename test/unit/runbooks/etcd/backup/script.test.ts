@@ -139,14 +139,6 @@ etcd_certificate_not_after_timestamp_seconds{cluster="demo",etcd_cluster="demo",
   },
 )
 
-test('a service of 0.10.0 still gets its metrics from the backup program, and no second backup', () => {
-  const { run, files, place } = host({}, of => {
-    of.monitoring.textfiles = join(of.install.directory, '..')
-  })
-  assert.equal(run(['metrics']).status, 0)
-  assert.deepEqual([files(), existsSync(join(place, 'etcd.prom'))], [[], true])
-})
-
 test('the owner of the textfile directory cannot redirect the metrics with a link', slowTest(), () => {
   const place = temporaryFolder()
   const [textfiles, canary] = [join(place, 'textfiles'), join(place, 'canary')]
