@@ -1,4 +1,5 @@
 # A cluster for Patroni in production. docs/production.md has the commands, and docs/patroni.md explains the runs.
+# jobs: { mail: <address> }       # gets the log of a failed nightly job
 clusters:
   main:                           # choose the name before the first run
     members:
@@ -9,8 +10,6 @@ clusters:
       user: admin                 # needs sudo
     etcd:
       version: 3.7.5              # a new release of the runbooks then changes no version
-    pki:
-      leafDays: 365               # needs the nightly renewal
     firewall:
       tool: nftables
       clients: []                 # only the nodes below may connect

@@ -10,10 +10,11 @@ import { isMain, wordsAfter } from '../lib/cli/argv.ts'
 import { type Advice, notice, runbookCommand, usage, warning } from '../lib/errors/problem.ts'
 import { UNITS } from '../lib/resources/files.ts'
 import { attempt } from '../lib/util/functions.ts'
+import { listed } from '../lib/util/text.ts'
 import { loadJobs } from './etcd/inventory/load-jobs.ts'
 import { DEFAULT_ADDRESS } from './etcd/inventory/schema/jobs.ts'
 import { type LocalRunbook, main } from './etcd/launcher/main.ts'
-import { readInstalled } from './tasks/20-jobs/installed.ts'
+import { isUnmanaged, readInstalled, requireAdopt } from './tasks/20-jobs/installed.ts'
 import { type LocalRun, runOnThisMachine } from './tasks/20-jobs/local-run.ts'
 import {
   asRoot,
@@ -21,6 +22,7 @@ import {
   launcherFor,
   ownerOf,
   pathOfJobs,
+  requireNpm,
   requireOnlyRootWrites,
   requireRoot,
   requireSystemd,
@@ -28,7 +30,6 @@ import {
 import { proveLogin, requireMailProgram, sendTestMessage } from './tasks/20-jobs/prove.ts'
 import { removeJobs } from './tasks/20-jobs/remove.ts'
 import { runJob } from './tasks/20-jobs/run-job.ts'
-import { planTakeover } from './tasks/20-jobs/takeover.ts'
 import {
   changesOf,
   idleTimers,
@@ -88,25 +89,24 @@ async function installJobs(run: LocalRun): Promise<Advice> {
   const [node, launcher, path] = [process.execPath, launcherFor(directory), pathOfJobs()]
   const setup: Setup = { inventory, settings, owner: ownerOf(directory), node, launcher, path }
   const installed = await readInstalled()
-  const takeover = planTakeover(installed, settings, options.adopt)
+  const unmanaged = installed.filter(isUnmanaged)
   await check(
     'Check this machine and its units',
     setup.owner.uid === 0 && requireOnlyRootWrites([inventory, node, launcher, ...path], codeOf(directory)),
-    takeover.problems,
+    !options.adopt && requireAdopt(unmanaged),
     requireMailProgram(setup),
+    settings.fetch && requireNpm(directory),
   )
-  const other =
-    installed.find(file => file.inventory && file.inventory !== inventory)?.inventory ??
-    (takeover.inventory !== inventory && takeover.inventory)
+  const other = installed.find(file => file.inventory && file.inventory !== inventory)?.inventory
   if (other) {
     await run.report(warning(`This machine runs the jobs of ${other}, and can run only one set of jobs.`))
     await run.agree(`The clusters of ${other} lose their jobs. Replace them?`)
   }
 
-  const hidden = takeover.old.map(file => file.path)
+  const hidden = unmanaged.map(file => file.path)
   const messageChanges = await changesOf(messageFiles(setup), hidden)
   const changes = [...messageChanges, ...(await changesOf(jobFiles(setup), hidden))]
-  const oldDropIns = takeover.old.filter(file => file.isDropIn)
+  const oldDropIns = unmanaged.filter(file => file.isDropIn)
   const ownDropIns = installed.filter(file => file.isDropIn && !oldDropIns.includes(file))
 
   // 2. Test a job, and the way of its message. A message is sent only if that way is new.
@@ -120,12 +120,12 @@ async function installJobs(run: LocalRun): Promise<Advice> {
   }
   const isMessageDue = messageChanges.length > 0 || options.own.has('test-message')
   if (isMessageDue) {
-    const way = settings.command ? 'with jobs.command' : `to ${settings.mail ?? DEFAULT_ADDRESS}`
+    const way = settings.command ? 'with jobs.command' : `to ${listed(settings.mail ?? [DEFAULT_ADDRESS])}`
     await changeLocally(`Send a test message ${way}`, () => sendTestMessage(setup, ownDropIns))
   }
 
-  // 3. Write the units. Old units with edits get a private copy, because they can have a secret.
-  const copies = takeover.edited.filter(({ path }) => path.startsWith(UNITS) || path === SEND_MESSAGE)
+  // 3. Write the units. Unmanaged units get a private copy, because they can have a secret.
+  const copies = unmanaged.filter(({ path }) => path.startsWith(UNITS) || path === SEND_MESSAGE)
   const notes = [
     ...copies.map(file => noteOf(`file ${file.path}.before`, 'create')),
     ...changes.map(({ note }) => note),
@@ -133,7 +133,7 @@ async function installJobs(run: LocalRun): Promise<Advice> {
   ]
   if (notes.length)
     await changeLocally(
-      takeover.old.length ? 'Replace the old units' : 'Write the units',
+      unmanaged.length ? 'Replace the old units' : 'Write the units',
       async () => {
         for (const { path } of copies) await asRoot()`install -m 600 --backup=numbered ${path} ${path}.before`
         for (const { file } of changes) await write(file)

@@ -40,6 +40,7 @@ const init: LocalRunbook = {
     'nodes IP,…': 'name the clients’ machines; default: the members',
     'user NAME': 'log in to the hosts as this user',
     'backups REPOSITORY': 'copy the backups to this restic repository',
+    'mail ADDRESS,…': 'send the log of a failed nightly job to these addresses',
     'fingerprint SHA256:…': 'trust this host key of the SFTP server',
     'new-repository': 'confirm that the restic repositories are new',
   },
@@ -64,7 +65,9 @@ async function createMissingFiles(options: Options<string>, words: string[]): Pr
 
   // 1. Take the inventory, or make one from an example.
   const isNew = isMissing(path)
-  const { text, clusters, hasServer } = isNew ? await newInventory(options) : existingInventory(options)
+  const { text, clusters, hasServer, hasMail } = isNew
+    ? await newInventory(options)
+    : existingInventory(options)
   const inventory = isNew ? [...missingNpmrc(path), { path, text, mode: 0o644, about: 'the inventory' }] : []
   const repositories = clusters.flatMap(repositoriesOf)
 
@@ -85,7 +88,7 @@ async function createMissingFiles(options: Options<string>, words: string[]): Pr
 
   printFiles(files, options)
   if (options.dryRun) return files.length ? EXIT.changesFound : EXIT.done
-  printNextSteps(clusters, { hasServer, isNew }, options)
+  printNextSteps(clusters, { hasServer, isNew, lacksMail: isNew && !hasMail }, options)
   return EXIT.done
 }
 
@@ -96,7 +99,7 @@ function existingInventory({ hosts, cluster = 'all', own }: Options<string>) {
       because: 'init.ts never replaces a file',
       next: [`edit ${hosts}. Then create the secrets that it lacks:`, runbookCommand('init')],
     })
-  return { text: '', clusters: selectClusters(load(hosts), cluster), hasServer: true }
+  return { text: '', clusters: selectClusters(load(hosts), cluster), hasServer: true, hasMail: undefined }
 }
 
 function fingerprintsIn({ own }: Options<string>): string[] {

@@ -219,6 +219,18 @@ const unknownWord = (word: string, runbook: OptionSpec) => {
   })
 }
 
+/** The error for `--limit a, b`, where the shell has made `stray` a word of its own. */
+const splitList = (words: string[], stray: string, forms: Map<string, string | undefined>) => {
+  const start = words.slice(0, words.lastIndexOf(stray)).findLastIndex(word => word.startsWith('-'))
+  const [option = '', ...inOption] = words[start]?.split('=') ?? []
+  if (stray.startsWith('-') || !forms.get(option.slice(2))?.endsWith(',…')) return
+  const end = words.findIndex((word, at) => at > start && word.startsWith('-'))
+  const items = [...inOption, ...words.slice(start + 1, end < 0 ? undefined : end)].flatMap(wordsIn)
+  return usage(`${stray} is not part of ${option}, because a space ends its value`, {
+    next: `write the list without spaces: ${option} ${quote(items.join(','))}`,
+  })
+}
+
 /** Parses the command-line arguments. `passedOn` is for the program that the runbook `wraps`. @throws Problem exit 2, with the most similar valid option */
 export const parseOptions = (words: string[], runbook: OptionSpec = {}, passedOn: string[] = []) => {
   /** The form of each value. A flag has none. */
@@ -245,7 +257,7 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}, passedOn
   const late = words.includes('--') && words[words.indexOf('--') + 1]
   if (late) throw usage(`${late} comes after --, which ends the options`, { next: 'leave out the --' })
   const [first] = [...unknown, ...parsed._.map(String)]
-  if (first !== undefined) throw unknownWord(first, runbook)
+  if (first !== undefined) throw splitList(words, first, forms) ?? unknownWord(first, runbook)
   for (const [option, why] of Object.entries(unsupportedOptions(runbook)))
     if (parsed[option])
       throw usage(`--${option} does not apply to this runbook: ${why}`, { next: 'leave it out; see --help' })

@@ -35,7 +35,6 @@ setup_file() {
   on $OPERATOR install /dev/stdin /root/.nvm/bin/npm <<<$'#!/bin/sh\nexec cp -an /opt/installed/. .'
   on $OPERATOR install /dev/stdin /root/.nvm/bin/npx <<<$'#!/bin/sh\nexec node_modules/.bin/"$@"'
   copy "$ROOT/test/lab" /srv/etcd "pki/$LAB" "keys/$LAB"
-  copy "$ROOT/test/stored" /opt jobs-0.10.0
   on $OPERATOR tee hosts.yaml /srv/etcd/hosts.yaml <"$INVENTORY"
   on $OPERATOR sh -ec "npm ci; cd /srv/etcd; npm ci
     echo DefaultTimerAccuracySec=1s >>/etc/systemd/system.conf
@@ -120,32 +119,29 @@ set_jobs() { on $OPERATOR sed -i -e "1i jobs: { $1 }" -e '/^jobs:/d' /srv/etcd/h
 units() { on $OPERATOR sh -c 'find /etc/systemd/system /run/systemd/system /etc/etcd-job* -path "*etcd-*" -type f -exec sha256sum {} + | sort'; }
 test_messages() { mailed 'Subject: Test message' | wc -l; }
 
-@test "F14: 20-jobs takes over the units of 0.10.0 with their edits, but only after its tests have passed" {
-  # shellcheck disable=SC2016 # expands over there
-  on $OPERATOR sh -ec 'cd /opt/jobs-0.10.0; install -Dt /srv/etcd/jobs *.sh; cp *.service *.timer /etc/systemd/system; cd /etc/systemd/system
-    for job in renew defragment drift; do
-      printf "[Service]\nEnvironment=\"PATH=%s\"\n" "$PATH" | install -Dm 644 /dev/stdin etcd-$job.service.d/path.conf
-    done
-    sed -i "/^ExecStart/s/ root/ postmaster/" etcd-job-failed@.service
-    systemctl enable --now etcd-renew.timer etcd-defragment.timer etcd-drift.timer'
+@test "F14: 20-jobs replaces units that it has not written, but only with --adopt, and after its tests have passed" {
+  on $OPERATOR sh -ec 'cd /etc/systemd/system; mkdir etcd-drift.service.d
+    printf "[Service]\nExecStart=/bin/true\n" | tee etcd-job-failed@.service >etcd-drift.service.d/command.conf
+    printf "[Service]\nEnvironment=OWN=1\n" >etcd-drift.service.d/own.conf'
   before=$(units)
-  run -5 operate 20-jobs --yes --adopt
-  [[ $output == *'mail: postmaster'* ]]
-  run -5 operate 20-jobs --remove
+  run -5 operate 20-jobs --yes
+  [[ $output == *'The jobs would replace'*command.conf*--adopt* ]]
+  [[ $(operate 20-jobs --remove) == *'These files stay'* ]]
   set_jobs 'command: exit 7'
-  run -1 operate 20-jobs
+  run -1 operate 20-jobs --adopt
   [[ $output == *'The test message was not sent'* ]]
   set_jobs 'mail: postmaster'
   on $OPERATOR sed -i 's/^/#/' "/srv/etcd/keys/$LAB/known_hosts"
-  run -1 operate 20-jobs
+  run -1 operate 20-jobs --adopt
   [[ $output == *'A job cannot run as root'*'host key is not known'* ]]
   on $OPERATOR sed -i 's/^#//' "/srv/etcd/keys/$LAB/known_hosts"
-  run -10 operate 20-jobs --dry-run
+  run -10 operate 20-jobs --adopt --dry-run
   [ "$(units)" = "$before" ]
 
-  operate 20-jobs
+  operate 20-jobs --adopt
   before=$(units)
-  [[ $before == *etcd-job-failed@.service.before* && $before != *path.conf* ]]
+  [[ $before == *etcd-job-failed@.service.before* && $before == *own.conf* && $before == *command.conf.before* ]]
+  on $OPERATOR test ! -e /etc/systemd/system/etcd-drift.service.d/command.conf
   eventually 20 mailed 'To: postmaster'
   [[ $(operate 20-jobs) == *'nothing to change'* ]]
   [ "$(units)" = "$before" ]

@@ -39,8 +39,10 @@ export type Path = (string | number)[]
 
 /** The name of a path in messages: `etcd2`, `etcd.clientPort`, `cluster demo`. */
 export const label = (path: Path): string => {
-  const [top, cluster, first, ...rest] = path.filter(part => typeof part === 'string')
+  const keys = path.filter(part => typeof part === 'string')
+  const [top, cluster, first, ...rest] = keys
   if (!top) return 'the inventory'
+  if (top !== 'clusters' && cluster) return keys.join('.')
   if (!first) return cluster ? `cluster ${cluster}` : `\`${top}\``
   return (/^(members|loadBalancers)$/.test(first) && rest.length ? rest : [first, ...rest]).join('.')
 }

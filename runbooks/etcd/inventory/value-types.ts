@@ -33,7 +33,7 @@ export type Key = {
 export type Keys = Record<string, Key>
 
 /** Records an error. The result is never used, because loading then fails. */
-const invalid = (location: Location, error: string): never => {
+export const invalid = (location: Location, error: string): never => {
   addError(location, `${label(location.path)} ${error}`)
   return undefined as never
 }

@@ -1,6 +1,8 @@
 import { existsSync, readdirSync } from 'node:fs'
+import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { MANAGED, UNITS } from '../../../lib/resources/files.ts'
 import { attempt } from '../../../lib/util/functions.ts'
+import { listed } from '../../../lib/util/text.ts'
 import { readAsRoot } from './machine.ts'
 import { FAILED, SEND_MESSAGE, SERVICES, TIMERS } from './units.ts'
 
@@ -31,6 +33,20 @@ export const readInstalled = async (): Promise<Installed[]> => {
   }
   return found
 }
+
+/** Whether the jobs must replace this file. A drop-in stays, unless it changes the command or the user. */
+export const isUnmanaged = (file: Installed): boolean =>
+  file.isDropIn ? /^(ExecStart|User) *=/m.test(settingsIn(file.text)) : !file.inventory
+
+export const requireAdopt = (unmanaged: Installed[]): Problem | false =>
+  unmanaged.length > 0 &&
+  refused(`The jobs would replace ${listed(unmanaged.map(({ path }) => path))}`, {
+    because: '20-jobs did not write these files',
+    next: [
+      'if they have an address, a window or a command that you need, first see docs/runbooks/20-jobs.md. Then replace them, and keep copies as *.before:',
+      runbookCommand('20-jobs', '--adopt'),
+    ],
+  })
 
 /** Without comments, empty lines and indentation. */
 export const settingsIn = (text: string): string =>

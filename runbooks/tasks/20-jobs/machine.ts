@@ -21,6 +21,16 @@ export const requireRoot = async (): Promise<void> => {
     })
 }
 
+/** With `jobs.fetch`, each job runs `npm install`, which crashes in the node_modules of pnpm. */
+export const requireNpm = (directory: string): Problem | false =>
+  ['pnpm-lock.yaml', 'node_modules/.pnpm'].some(name => existsSync(join(directory, name))) &&
+  refused(`jobs.fetch needs npm, but pnpm has installed the packages in ${directory}`, {
+    next: [
+      'remove jobs.fetch from the inventory. Or switch to npm, and commit the result:',
+      command('rm -rf node_modules pnpm-lock.yaml && npm install'),
+    ],
+  })
+
 /** Like zx's `$`, but as root on this machine. Only the programs of the system run that way. @throws Problem exit 1 */
 export const asRoot =
   ({ input = '', nothrow = false } = {}) =>

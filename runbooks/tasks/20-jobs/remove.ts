@@ -1,24 +1,19 @@
-import { type Advice, notice, refused, runbookCommand } from '../../../lib/errors/problem.ts'
-import { readInstalled } from './installed.ts'
+import { type Advice, notice, runbookCommand } from '../../../lib/errors/problem.ts'
+import { listed } from '../../../lib/util/text.ts'
+import { isUnmanaged, readInstalled } from './installed.ts'
 import type { LocalRun } from './local-run.ts'
 import { asRoot, requireRoot } from './machine.ts'
-import { oldInventoryOf } from './takeover.ts'
 import { noteOf, SERVICES, TIMERS } from './units.ts'
 
 /** Removes only the files that name this inventory. It does not read the inventory, which may be gone. */
 export const removeJobs = async (run: LocalRun, inventory: string): Promise<Advice> => {
   const installed = await readInstalled()
   const other = installed.find(file => file.inventory && file.inventory !== inventory)?.inventory
+  const unmanaged = installed.filter(isUnmanaged).map(({ path }) => path)
   await run.check(
     'Check the units of this machine',
-    oldInventoryOf(installed) === inventory &&
-      refused('The jobs of this directory were installed by hand', {
-        next: [
-          'take them over, and then remove them:',
-          runbookCommand('20-jobs'),
-          runbookCommand('20-jobs', '--remove'),
-        ],
-      }),
+    unmanaged.length > 0 &&
+      notice(`These files stay, because 20-jobs did not write them: ${listed(unmanaged)}`),
     other !== undefined &&
       notice(`The jobs of ${other} stay. To remove them:`, {
         next: runbookCommand('20-jobs', '--remove', '--hosts', other),

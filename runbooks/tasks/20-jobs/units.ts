@@ -71,7 +71,7 @@ export const messageFiles = (
   isTest = false,
 ): SystemFile[] => {
   const { name, uid, gid, home } = setup.owner
-  const { mail: address = DEFAULT_ADDRESS, command = '' } = setup.settings
+  const { mail: addresses = [DEFAULT_ADDRESS], command = '' } = setup.settings
   const account = unitArguments(
     `HOME=${home}`,
     `USER=${name}`,
@@ -84,7 +84,7 @@ export const messageFiles = (
       text: template('jobs/send-message.sh', {
         ...valuesOf(setup),
         directory: dirname(setup.inventory),
-        address,
+        addresses,
         command,
       }),
       owner: uid,

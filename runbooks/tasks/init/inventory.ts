@@ -7,25 +7,30 @@ import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
 import { Problem, refused, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import { attempt } from '../../../lib/util/functions.ts'
+import { quote } from '../../../lib/util/quote.ts'
 import { shown } from '../../etcd/backup/restic/new-files.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { quoted } from '../../etcd/inventory/errors.ts'
-import { addressRule } from '../../etcd/inventory/formats.ts'
+import { addressRule, networkRule } from '../../etcd/inventory/formats.ts'
 import { read } from '../../etcd/inventory/load.ts'
 import { sftpServer, UNKNOWN_SERVER } from '../../etcd/inventory/schema/elsewhere.ts'
+import type { Validator } from '../../etcd/inventory/value-types.ts'
 import { CHECKOUT } from '../../etcd/launcher/checkout.ts'
 
 // Turns an example into the operator's inventory. It edits lines, because the comments must keep their places.
 
 /** The example for each value of --for, and the machines of its clients. */
 const PURPOSES = new Map([
-  ['patroni', { example: 'patroni.yaml', machines: 'the machines with Patroni' }],
-  ['kubernetes', { example: 'kubernetes.yaml', machines: 'the machines with kube-apiserver' }],
-  ['applications', { example: 'production.yaml', machines: 'the machines of your applications' }],
+  ['patroni', { example: 'patroni.yaml', machines: 'IP addresses of the machines with Patroni' }],
+  [
+    'kubernetes',
+    { example: 'kubernetes.yaml', machines: 'IP addresses of the machines with kube-apiserver' },
+  ],
+  ['applications', { example: 'production.yaml', machines: 'IP addresses or networks of your applications' }],
 ])
 
 /** The options that only a new inventory can use. */
-export const INVENTORY_OPTIONS = ['members', 'for', 'nodes', 'user', 'backups'] as const
+export const INVENTORY_OPTIONS = ['members', 'for', 'nodes', 'user', 'backups', 'mail'] as const
 type InitOptions = Options<(typeof INVENTORY_OPTIONS)[number]>
 
 type Answers = {
@@ -35,6 +40,7 @@ type Answers = {
   nodes?: string
   user?: string
   backups?: string
+  mail?: string
 }
 
 /** A host name that never resolves (RFC 2606). It stands for the placeholder while the inventory is checked. */
@@ -45,11 +51,26 @@ const scalar = (value: string): string =>
     ? value
     : JSON.stringify(value)
 
-const addressesIn = (option: string, list: string): string[] => {
-  const addresses = list.match(/[^\s,]+/g) ?? [list]
+const itemsIn = (list: string): string[] => list.match(/[^\s,]+/g) ?? [list]
+
+/** The inventory's advice for a user and a port names keys of a file that does not exist yet. */
+const machineRule: Validator = address => {
+  const [, user] = /^([^@]+)@/.exec(address) ?? []
+  if (user) return `includes a user. Write only the address, and add --user ${quote(user)}`
+  if (/^[\d.]+:\d+$/.test(address))
+    return 'includes a port. Write only the address, and then set ssh.port in the new inventory'
+  return (
+    addressRule(address) ?? (isIP(address) ? undefined : 'is a name, but firewall rules need its IP address')
+  )
+}
+
+const machineOrNetworkRule: Validator = address =>
+  (address.includes('/') ? networkRule : machineRule)(address)
+
+const addressesIn = (option: string, list: string, rule = machineRule): string[] => {
+  const addresses = itemsIn(list)
   for (const address of addresses) {
-    const fault =
-      addressRule(address) ?? (!isIP(address) && 'is a name, but firewall rules need its IP address')
+    const fault = rule(address)
     if (fault) throw usage(`--${option}: ${quoted(address)} ${fault}`)
   }
   return addresses
@@ -94,9 +115,11 @@ const backupSection = (text: string, repository: string): string => {
     )
 }
 
-const inventoryText = ({ purpose, cluster, user, backups, ...lists }: Answers): string => {
+const inventoryText = ({ purpose, cluster, user, backups, mail, ...lists }: Answers): string => {
   const members = addressesIn('members', lists.members)
-  const nodes = lists.nodes === undefined ? undefined : addressesIn('nodes', lists.nodes)
+  // For applications, the addresses go only into the firewall.
+  const rule = purpose === 'applications' ? machineOrNetworkRule : machineRule
+  const nodes = lists.nodes === undefined ? undefined : addressesIn('nodes', lists.nodes, rule)
   const list = (addresses: string[]) => `[${addresses.map(scalar).join(', ')}]`
 
   let text = readFileSync(`${CHECKOUT}examples/${PURPOSES.get(purpose)!.example}`, 'utf8')
@@ -112,8 +135,15 @@ const inventoryText = ({ purpose, cluster, user, backups, ...lists }: Answers): 
       ? setValue(commentOut(text, 'access'), 'clients', list(nodes ?? []))
       : setValue(text, 'nodes', list(nodes ?? members))
   text = backupSection(text, backups ?? `sftp:restic@${UNKNOWN_SERVER}:etcd`)
+  if (mail !== undefined) text = text.replace(/^# jobs: .*}/m, () => `jobs: { mail: ${list(itemsIn(mail))} }`)
   return text.replace(/^ {2}main: +/m, old => (cluster ? `  ${scalar(cluster)}:  `.padEnd(old.length) : old))
 }
+
+const OPTION_OF = new Map([
+  ['ssh.user', 'user'],
+  ['backup.elsewhere.repository', 'backups'],
+  ['jobs.mail', 'mail'],
+])
 
 /** The text of the inventory, checked as a run would check it. @throws Problem exit 2 */
 const checked = (answers: Answers, file: string): { text: string; clusters: ClusterSpec[] } => {
@@ -128,7 +158,8 @@ const checked = (answers: Answers, file: string): { text: string; clusters: Clus
   } catch (error) {
     if (!(error instanceof Problem)) throw error
     // The position would be in a file that does not exist.
-    throw usage(error.message.split('\n')[0]!.replace(/^.*?:\d+:\d+: /, ''))
+    const message = error.message.split('\n')[0]!.replace(/^.*?:\d+:\d+: /, '')
+    throw usage(message.replace(/^\S+(?= `)/, key => (OPTION_OF.has(key) ? `--${OPTION_OF.get(key)}:` : key)))
   }
 }
 
@@ -151,6 +182,7 @@ const requiredAnswers = ({ own, hosts, cluster }: InitOptions): Answers => {
     nodes: own.get('nodes'),
     user: own.get('user'),
     backups: own.get('backups'),
+    mail: own.get('mail'),
   }
 }
 
@@ -175,11 +207,12 @@ export const newInventory = async (options: InitOptions) => {
   const { hasTerminal, text: ask } = prompter({ yes: false }, '')
   const questions = {
     user: 'User for ssh, with sudo. Press Enter to use your ssh configuration:',
-    nodes: `IP addresses of ${PURPOSES.get(answers.purpose)!.machines}. Press Enter for the members:`,
+    nodes: `${PURPOSES.get(answers.purpose)!.machines}. Press Enter for the members:`,
     backups:
       'restic repository for the backups, such as sftp:restic@HOST:etcd or s3:HOST/BUCKET. Press Enter to write it later:',
+    mail: 'Mail address that gets the log of a failed nightly job. Press Enter to choose a way later:',
   }
-  for (const key of hasTerminal ? (['user', 'nodes', 'backups'] as const) : [])
+  for (const key of hasTerminal ? (['user', 'nodes', 'backups', 'mail'] as const) : [])
     while (answers[key] === undefined) {
       const answer = await ask(questions[key])
       if (!answer) break
@@ -191,7 +224,7 @@ export const newInventory = async (options: InitOptions) => {
         console.error(error.message.replace(/^--\w+: /, ''))
       }
     }
-  return { ...result, hasServer: answers.backups !== undefined }
+  return { ...result, hasServer: answers.backups !== undefined, hasMail: answers.mail !== undefined }
 }
 
 /** A server for a message. */

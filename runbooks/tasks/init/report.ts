@@ -39,7 +39,7 @@ const tasksOf = (cluster: ClusterSpec): Advice[] =>
 
 export const printNextSteps = (
   clusters: ClusterSpec[],
-  { hasServer, isNew }: { hasServer: boolean; isNew: boolean },
+  { hasServer, isNew, lacksMail }: { hasServer: boolean; isNew: boolean; lacksMail: boolean },
   { hosts, cluster }: Options,
 ): void => {
   if (isNew)
@@ -54,6 +54,8 @@ export const printNextSteps = (
     !hasServer &&
       `In ${hosts}, replace ${UNKNOWN_SERVER} with the address of your SFTP server, in both lines.`,
     ...distinct(clusters.flatMap(tasksOf)),
+    lacksMail &&
+      `In ${hosts}, set jobs.mail or jobs.command. Otherwise a failed nightly job mails only root on its machine.`,
     ['Apply the inventory:', paste(all)],
     hasRestic
       ? `Store ${hosts} and its secrets in a second place. A lost password cannot be recovered.`

@@ -8,5 +8,5 @@ cd {{directory}} || cd /
 # {% if command %}
 eval {{command}}
 # {% else %}
-mail -s "$SUBJECT" {{address}}
+mail -s "$SUBJECT" {{addresses}}
 # {% endif %}

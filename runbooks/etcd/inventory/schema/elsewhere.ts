@@ -23,6 +23,9 @@ export const sftpServer = (repository: string) => {
 /** init.ts writes this in place of a server that it does not know. */
 export const UNKNOWN_SERVER = 'BACKUP-SERVER'
 
+/** restic's backends, and a directory. */
+const BACKEND = /^(sftp:|rest:https?:\/\/|(s3|b2|azure|gs|swift|rclone):(?!\/\/))\S+$|^\/[\w./-]+$/
+
 const repository = text('a restic repository', value => {
   if (value.includes(`@${UNKNOWN_SERVER}:`))
     return `has a placeholder. Replace ${UNKNOWN_SERVER} with the address of your SFTP server. For another store, see docs/restic.md`
@@ -30,8 +33,11 @@ const repository = text('a restic repository', value => {
     return 'has a password. Set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD in environmentFile instead'
   if (value.startsWith('sftp:') && !sftpServer(value))
     return 'is not an SFTP repository. Write sftp:USER@HOST:/PATH or sftp://USER@HOST:PORT//PATH'
-  if (!/^(?!https?:|local:)[a-z\d]+:\S+$|^\/[\w./-]+$/.test(value))
-    return 'is not a restic repository. Start it with its backend, such as s3:, sftp: or rest:'
+  // Other tools read the first name in s3://NAME/ as a bucket, but restic connects to it.
+  if (value.startsWith('s3://'))
+    return 'has the form of another tool. Write s3:SERVER/BUCKET, such as s3:s3.amazonaws.com/BUCKET/etcd'
+  if (!BACKEND.test(value))
+    return 'is not a restic repository. Start it with its backend, as in sftp:USER@HOST:/PATH, s3:SERVER/BUCKET or rest:https://HOST/PATH'
 })
 
 export const elsewhere = section({

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net'
 import {
   address,
   addressRule,
@@ -31,10 +32,17 @@ const jumpOrNone: typeof jump = {
   read: (value, at) => (value === 'none' ? value : jump.read(value, at)),
 }
 
+// An account from a directory service has a domain after its @.
+const loginRule: Validator = login => {
+  const [user, host = ''] = login.split('@')
+  if (isIP(host)) return `includes an address. Write only ${user}`
+  return LOGIN.test(login) ? undefined : 'is not a login name'
+}
+
 export const ssh = section({
   user: {
     about: 'Login user. A user other than root needs sudo. Default: from your ssh configuration.',
-    type: text('a login name', LOGIN),
+    type: { ...text('a login name', loginRule), json: text('a login name', LOGIN).json },
     example: 'root',
   },
   port: { about: 'Port of sshd. Default: from your ssh configuration, or 22.', type: port, example: 22 },

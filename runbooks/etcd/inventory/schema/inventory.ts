@@ -13,6 +13,7 @@ import {
   prefixRule,
   SERVICE,
   seconds,
+  shellCommand,
   userRule,
 } from '../formats.ts'
 import { boolean, choice, integer, list, mapOf, section, shorthand, text } from '../value-types.ts'
@@ -78,7 +79,7 @@ const backup = section({
   copy: {
     about:
       'Command that copies each verified snapshot off the member. The variables SNAPSHOT and MANIFEST have the paths. Default: none.',
-    type: text('a command line'),
+    type: shellCommand,
     example: 'rclone copy "$SNAPSHOT" offsite:etcd/',
   },
   fetchTo: {
@@ -118,7 +119,11 @@ const prefixes = list(text('a key prefix such as /team-a/', prefixRule))
 const access = section({
   write: { about: 'Key prefixes that the client may read and write.', type: prefixes, default: [] },
   read: { about: 'Key prefixes that the client may only read.', type: prefixes, default: [] },
-  all: { about: 'Whether the client has the root role.', type: boolean, default: false },
+  all: {
+    about: 'Whether the client has the role root, which can also change users and members.',
+    type: boolean,
+    default: false,
+  },
   httpGateway: {
     about: 'Whether the client uses the HTTP gateway, as curl does. It then gets a password.',
     type: boolean,
@@ -163,8 +168,9 @@ const access = section({
     ),
   },
   check: {
-    about: 'Command that root runs on a node after a change. If it fails for 30 s, the node is rolled back.',
-    type: text('a command line'),
+    about:
+      'Command that root runs on a node after a change, and for status. If a change makes it fail for 5 minutes, the node is rolled back.',
+    type: shellCommand,
   },
 })
 

@@ -41,3 +41,12 @@ for (const open of ['hosts.yaml', '.git/hooks'])
     assert.match(events, /The jobs would run as root, but another user can change /)
     assert.equal(exit, 5)
   })
+
+test('jobs.fetch is refused in a directory of pnpm', needs('root'), async t => {
+  const folder = temporaryFolder()
+  writeFileSync(`${folder}/hosts.yaml`, INVENTORY.replace('cat', 'cat, fetch: true'))
+  mkdirSync(`${folder}/node_modules/.pnpm`, { recursive: true })
+  const { exit, events } = await dryRun(t, `${folder}/hosts.yaml`)
+  assert.match(events, /jobs\.fetch needs npm/)
+  assert.equal(exit, 5)
+})

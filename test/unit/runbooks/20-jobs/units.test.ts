@@ -68,7 +68,14 @@ test('the inventory refuses a bad value of jobs, and its error hides a command',
     return loadJobs(`${folder}/hosts.yaml`)
   }
   assert.deepEqual(read('{ window: 23:00-01:00, fetch: yes }'), { window: '23:00-01:00', fetch: true })
+  assert.deepEqual(read("{ window: '2:00 - 4:30', mail: [a, b] }"), {
+    window: '02:00-04:30',
+    mail: ['a', 'b'],
+  })
+  assert.throws(() => read('\n  mail: a@b, c@d'), /jobs\.mail .* Write `\[a@b, c@d\]`/)
   for (const bad of [
+    'mail: []',
+    'window: :00-4:00',
     'mail: -oQ/tmp',
     'mail: "|sh"',
     'window: 02:00-02:00',
@@ -77,7 +84,7 @@ test('the inventory refuses a bad value of jobs, and its error hides a command',
   ])
     assert.throws(
       () => read(`{ ${bad} }`),
-      (error: Error) => /jobs/.test(error.message) && !redact(error.message).includes('SECRET'),
+      (error: Error) => /:\d+: jobs/.test(error.message) && !redact(error.message).includes('SECRET'),
       bad,
     )
 })

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { test } from 'node:test'
 import { environmentOf } from '../../../../runbooks/etcd/backup/restic/credentials.ts'
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
+import { loadJobs } from '../../../../runbooks/etcd/inventory/load-jobs.ts'
 import { ROOT } from '../../../lab/paths.ts'
 import { needs } from '../../../simulation/needs.ts'
 import { slowTest } from '../../../simulation/slow.ts'
@@ -30,7 +31,7 @@ for (const purpose of ['patroni', 'kubernetes', 'applications'])
   test(`the inventory for ${purpose} is closed and pinned, and has no address of the example`, async () => {
     assert.equal(await init(`--members 192.0.2.1,192.0.2.2,192.0.2.3 --for ${purpose} ${S3}`), 0)
     assert.doesNotMatch(text('hosts.yaml'), /10\.0\.|example\.com/)
-    assert.match(text('hosts.yaml'), /leafDays: 365 +# /)
+    assert.equal(written().pki.leafDays, undefined)
     const { members, access = {}, firewall, monitoring, loadBalancers, ssh, ...rest } = written()
     const nodes = Object.values(access).flatMap(client => client.nodes)
     assert.deepEqual(nodes, purpose === 'applications' ? [] : members.map(({ address }) => address))
@@ -56,8 +57,19 @@ test('values that YAML would read in another way stay text', async () => {
 })
 
 test('the machines of applications may pass the firewall', async () => {
-  await init(`--members 192.0.2.1 --for applications --nodes 192.0.2.7 ${S3}`)
-  assert.deepEqual(written().firewall.clients, ['192.0.2.7'])
+  await init(`--members 192.0.2.1 --for applications --nodes 192.0.2.7,198.51.100.0/24 ${S3}`)
+  assert.deepEqual(written().firewall.clients, ['192.0.2.7', '198.51.100.0/24'])
+})
+
+test('a failed job reports to the given addresses', async () => {
+  await init(`${NEW} ${S3} --mail ops@corp.invalid,dba+etcd@corp.invalid`)
+  assert.deepEqual(loadJobs('hosts.yaml').mail, ['ops@corp.invalid', 'dba+etcd@corp.invalid'])
+  assert.doesNotMatch(output(), /jobs\.mail/)
+})
+
+test('without an address, the next steps name the way of a failed job', async () => {
+  await init(`${NEW} ${S3}`)
+  assert.match(output(), /set jobs\.mail or jobs\.command/)
 })
 
 test('an unknown backup server is refused with its line, and one edit is enough', SSH, async () => {
@@ -110,7 +122,16 @@ for (const [line, message] of [
   ['--members 192.0.2.1,192.0.2.1 --for patroni', /^etcd2 has the address of etcd1/],
   [`${NEW} --nodes ,`, /--nodes: `,`/],
   [`${NEW} --cluster Main`, /capital letters/],
-  [`${NEW} --user a;b`, /ssh\.user/],
+  [`${NEW} --user a;b`, /^--user: `a;b` is not a login name/],
+  [`${NEW} --user admin@192.0.2.1`, /^--user: .* Write only admin$/],
+  ['--members admin@192.0.2.1 --for patroni', /add --user admin$/],
+  ['--members 192.0.2.1, 192.0.2.2 --for patroni', /is not part of --members/],
+  [`${NEW} --nodes 198.51.100.0/24`, /Write the address of each machine$/],
+  [`${NEW} --mail |sh`, /^--mail: .* is not a mail address/],
+  [`${NEW} --backups s3://bucket/etcd`, /Write s3:SERVER\/BUCKET/],
+  [`${NEW} --backups nas:/srv/etcd`, /sftp:USER@HOST:\/PATH/],
+  [`${NEW} --backups ssh://me@nas/etcd`, /sftp:USER@HOST:\/PATH/],
+  [`${NEW} --backups gs://bucket/etcd`, /is not a restic repository/],
   [`${NEW} --backups store.invalid`, /is not a restic repository/],
   [`${NEW} --backups s3:store.invalid`, /does not end with a name/],
   [`${NEW} --backups rest:https://me:hunter2@store.invalid/etcd`, /^(?!.*hunter2).*has a password/],
@@ -132,7 +153,7 @@ test('an existing inventory refuses each option that it would ignore', async () 
   await init(`${NEW} ${S3}`)
   await assert.rejects(init('--cluster other'), { exit: 2, message: /is not in the inventory/ })
   assert.equal(await init('--cluster main'), 0)
-  for (const option of ['members', 'for', 'nodes', 'user', 'backups'])
+  for (const option of ['members', 'for', 'nodes', 'user', 'backups', 'mail'])
     await assert.rejects(init(`--${option} a`), {
       exit: 2,
       message: `hosts.yaml exists, so --${option} would have no effect`,
@@ -148,6 +169,7 @@ test(
       ['IP addresses of', 'db1'],
       ['is a name', '192.0.2.7'],
       ['restic repository for', 's3:store.invalid/etcd'],
+      ['a failed nightly job', 'ops@corp.invalid'],
     ]
     const child = spawn('script', ['-qec', `${ROOT}bin/zx runbooks/init.ts ${NEW}`, '/dev/null'], {
       timeout: 120_000,
@@ -162,8 +184,8 @@ test(
     assert.deepEqual(await once(child, 'close'), [0, null], screen)
     const { ssh, access, backup } = written()
     assert.deepEqual(
-      [ssh.user, access!.pg!.nodes, backup.elsewhere!.repository],
-      ['ops', ['192.0.2.7'], 's3:store.invalid/etcd'],
+      [ssh.user, access!.pg!.nodes, backup.elsewhere!.repository, loadJobs('hosts.yaml').mail],
+      ['ops', ['192.0.2.7'], 's3:store.invalid/etcd', ['ops@corp.invalid']],
     )
   },
 )

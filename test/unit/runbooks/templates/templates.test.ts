@@ -71,7 +71,7 @@ test('shellcheck finds nothing in any branch of the filled shell templates', nee
       command,
       inventory: '"/a"',
       directory: '/a',
-      address: 'root',
+      addresses: ['root'],
     })),
     'profile.d/etcd.sh': [old, recent].map(profileValues),
     'restic/environment.sh': [{ variables: [{ name: 'A', value: "it's $1" }], flags: ['--a', 'b c'] }],
