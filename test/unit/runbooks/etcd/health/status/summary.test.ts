@@ -132,9 +132,9 @@ test('authentication that is off is urgent, unless the inventory has authenticat
   const USERS = 'users {"users":["team"]}\nuser team {"roles":["root"]}\ncomplete'
   const withClients = { ...demo, access: { team: { all: true, read: [], write: [] } } }
   for (const [spec, answer, expected] of [
-    [withClients, 'off', /^degraded authentication-off .*1 failure\. lb1/],
+    [withClients, 'off', /^degraded authentication-off .*1 failure$/],
     [withClients, '', /^healthy authentication-unknown /],
-    [withClients, 'on', /^healthy {2}.*1 failure\. lb1/],
+    [withClients, 'on', /^healthy {2}.*1 failure$/],
     [{ ...withClients, authentication: false }, 'off', /^healthy {2}.*Authentication is off/],
     [demo, 'off', /^degraded authentication-off /],
     [
