@@ -1,38 +1,10 @@
 #!/bin/bash
 # `npm run stored -- COMMIT`: operates a lab with the code of that release, and packs what it has stored into VERSION.tar.xz.
-# shellcheck disable=SC1091 # the helpers of the end-to-end tests
+# shellcheck disable=SC1091,SC2154 # the helpers of the end-to-end tests, and the variables of release.bash
 set -euo pipefail
-[ $# = 1 ] || { echo 'usage: npm run stored -- COMMIT' >&2 && exit 2; }
-. "$(dirname "$0")/../e2e/cluster/lab.bash"
+. "$(dirname "$0")/release.bash"
 . "$ROOT/test/e2e/clients/patroni.bash"
 . "$ROOT/test/e2e/clients/patroni-on-members.bash"
-
-work=$(mktemp -d)
-trap 'lab_down; rm -rf "$work"' EXIT
-mkdir -m 700 "$work"/{release,etcd,etcd/secrets,hosts,events}
-git -C "$ROOT" archive "$1" | tar -x -C "$work/release"
-install -D "$ROOT/test/stored/events.ts" "$work/release/test/stored/events.ts"
-(cd "$work/release" && npm ci --omit=dev --no-audit --loglevel=error)
-version=$(node -p "require('$work/release/package.json').version")
-
-# A run stores the operator's host name and paths, so it gets neutral ones.
-ZX=(unshare --mount --uts sh -c "hostname operator && mount --bind $work /srv && cd /srv/etcd && exec \"\$@\"" - /srv/release/bin/zx)
-apply() { "${ZX[@]}" "runbooks/$1.ts" "${@:2}" </dev/null; }
-# Releases differ in the runbooks that ask for the cluster's name, and each refuses an option that it does not need.
-confirmed() {
-  if [[ $(apply "$1" --help) == *--confirm-cluster* ]]; then apply "$@" --yes --confirm-cluster stored; else apply "$@" --yes; fi
-}
-remove_from_inventory() { sed -i "/^      $1:/d" hosts.yaml; }
-
-# All that the runbooks write on a host, except binaries and the inside of data directories.
-FIND="cd / && shopt -s nullglob && find etc/etcd* etc/hosts etc/haprox[y]/{etcd,haproxy.cfg} etc/*.d/etcd* \
-  etc/systemd/system/{etcd,haproxy}* opt/etc[d]/{bin,libexec} var/backups/etc[d] var/lib/etcd* -path '*.etcd*/*/*/*' -prune -o"
-copy_host() { # HOST [FOLDER]
-  local to=../hosts/${2-$1}
-  mkdir "$to"
-  on "$1" bash -c "$FIND -printf '%y %#m %u %g %Ts /%p %l\n'" >"$to.list"
-  on "$1" bash -c "$FIND -print | tar -c --no-recursion -T -" | tar -x -C "$to"
-}
 
 echo "Recording $version"
 lab_up stored --members 4 --lbs 2
@@ -104,3 +76,5 @@ on etcd1 cat /var/lib/etcd/etcd1.etcd.restoring >../killed-restore
 
 tar -cJf "$ROOT/test/stored/$version.tar.xz" -C .. --owner=0 --group=0 operator hosts restic events killed-restore time
 echo "Wrote test/stored/$version.tar.xz"
+lab_down
+"$ROOT/test/stored/record-nodes.sh" "$1"

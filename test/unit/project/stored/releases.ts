@@ -16,7 +16,7 @@ import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
 /** The versions that `npm run stored` has recorded, the oldest first. */
 export const RELEASES = readdirSync(`${ROOT}test/stored`)
-  .flatMap(name => /^(.+)\.tar\.xz$/.exec(name)?.[1] ?? [])
+  .flatMap(name => /^([\d.]+)\.tar\.xz$/.exec(name)?.[1] ?? [])
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
 
 /** Gives a simulated machine the files of a real one. Each line of the list is `TYPE MODE OWNER GROUP TIME PATH TARGET`. */
