@@ -38,7 +38,7 @@ FIND='cd / && find etc/systemd/system/etcd-* etc/etcd-job-failed.sh' copy_host l
 on lb1 touch /run/hold
 "${ZX[@]}" runbooks/13-client-access.ts --revoke billing --yes </dev/null &
 eventually 120 on lb1 grep -q billing.key $shared
-eventually 30 on lb1 sh -c 'cd /home/billing/etcd && ! cmp -s billing.key "$0/home/billing/etcd/billing.key"' "${shared%/*}"
+eventually 30 on lb1 sh -c "! cmp -s /home/billing/etcd/billing.key ${shared%/*}/home/billing/etcd/billing.key"
 kill -KILL $!
 FIND=$NODE copy_host lb1 killed
 for host in etcd{1,2,3}; do copy_host "$host"; done
