@@ -11,7 +11,7 @@ export type Installed = { path: string; text: string; unit: string; isDropIn: bo
 
 const FOLDERS = [UNITS, '/usr/local/lib/systemd/system/', '/usr/lib/systemd/system/', '/lib/systemd/system/']
 
-const inventoryOf = (text: string): string | undefined =>
+export const inventoryOf = (text: string): string | undefined =>
   text.includes(MANAGED) ? attempt(() => JSON.parse(/^# Inventory: (".*")$/m.exec(text)![1]!)) : undefined
 
 /** The files that systemd uses for the jobs. The drop-ins of a unit follow that unit. */

@@ -14,10 +14,14 @@ import { nodeOutput } from '../../../simulation/nodes.ts'
 import { editable } from '../../../simulation/run-spec.ts'
 import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 
-/** The versions that `npm run stored` has recorded, the oldest first. */
-export const RELEASES = readdirSync(`${ROOT}test/stored`)
-  .flatMap(name => /^([\d.]+)\.tar\.xz$/.exec(name)?.[1] ?? [])
+const ARCHIVES = readdirSync(`${ROOT}test/stored`)
+  .flatMap(name => /^(.+)\.tar\.xz$/.exec(name)?.[1] ?? [])
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
+
+/** The versions that `npm run stored` has recorded, the oldest first. */
+export const RELEASES = ARCHIVES.filter(name => !name.endsWith('-nodes'))
+/** Their second archives, such as `0.11.0-nodes`. */
+export const RELEASES_WITH_NODES = ARCHIVES.filter(name => name.endsWith('-nodes'))
 
 /** Gives a simulated machine the files of a real one. Each line of the list is `TYPE MODE OWNER GROUP TIME PATH TARGET`. */
 export const copyFiles = (from: string, m: Machine) => {
@@ -44,8 +48,9 @@ export const copyFiles = (from: string, m: Machine) => {
 const useRepositoriesIn = (folder: string, t: TestContext) => {
   const { PATH } = process.env
   const restic = `#!/bin/sh\nPATH=\${PATH#*:} RESTIC_REPOSITORY=${folder}/\${RESTIC_REPOSITORY##*:} exec restic "$@"`
-  writeFileSync(`${folder}/restic`, restic, { mode: 0o700 })
-  process.env.PATH = `${folder}:${PATH}`
+  const programs = temporaryFolder()
+  writeFileSync(`${programs}/restic`, restic, { mode: 0o700 })
+  process.env.PATH = `${programs}:${PATH}`
   t.after(() => Object.assign(process.env, { PATH }))
 }
 
