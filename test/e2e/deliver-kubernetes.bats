@@ -16,7 +16,7 @@ PAIR=$PKI/apiserver-etcd-client
 address() { awk -v host="$1:" '$1 == host { print $2; exit }' "$THEIRS/machines"; }
 
 setup_file() {
-  command -v kube-apiserver || skip 'needs kube-apiserver in /usr/local/bin'
+  needs_kubernetes
   lab_up e2e-deliver-kubernetes --members 4 --lbs 1
   export THEIRS=$LAB_KEYS/theirs FOLDER=$ROOT/test/lab/pki/$LAB/access/production
   mkdir "$THEIRS"

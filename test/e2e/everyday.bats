@@ -105,8 +105,7 @@ without_restart() {
 }
 
 @test 'the backups and the CAs are copied to S3' {
-  rclone serve --help | grep -qw s3 ||
-    skip "needs 'rclone serve s3', which Debian's build lacks. Put rclone 1.65 or newer into /usr/local/bin"
+  needs_rclone
   on lb2 sudo install /dev/stdin /usr/local/bin/rclone <"$(command -v rclone)"
   on lb2 sudo systemd-run rclone serve s3 --addr :9000 --auth-key YOUR-KEY-ID,YOUR-SECRET-KEY --auth-key SECOND-KEY-ID,SECOND-SECRET-KEY /srv
   eventually 30 curl --noproxy '*' "http://$NET.102:9000"

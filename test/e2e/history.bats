@@ -111,7 +111,7 @@ start_controllers() {
 }
 
 @test "H4: the recipe of docs/restore-keys.md brings a deleted Kubernetes namespace back" {
-  command -v kube-apiserver kube-controller-manager kubectl | wc -l | grep -qx 3 || skip 'Kubernetes is not in /usr/local/bin'
+  needs_kubernetes
   cd "$BATS_TEST_TMPDIR"
   start_control_plane
   kube create namespace shop

@@ -148,8 +148,7 @@ program() { (cd "$ROOT" && node test/lab/programs.ts "$@" | tail -n 1); }
 }
 
 @test "G5: Debian 13's restic copies to an S3 server, and restores from it" {
-  rclone serve --help | grep -qw s3 ||
-    skip "needs 'rclone serve s3', which Debian's build lacks. Put rclone 1.65 or newer from https://rclone.org/downloads into /usr/local/bin"
+  needs_rclone
   on lb1 install /dev/stdin /usr/local/bin/rclone <"$(command -v rclone)"
   on lb1 systemd-run rclone serve s3 --addr :9000 --auth-key lab,hunter2-s3 /srv
   eventually 30 curl --noproxy '*' "http://$STORE:9000"

@@ -14,8 +14,9 @@ import { asked } from './command-line.ts'
 import { useCleanEnvironment } from './environment.ts'
 import { skipLines } from './failures.ts'
 import { cleanUpOnSignal } from './interrupt.ts'
+import { resumable } from './resume.ts'
 import { HELP, partOf } from './selection.ts'
-import { codeTried } from './tested-commit.ts'
+import { codeTried, commitTried } from './tested-commit.ts'
 import { runUnitTests } from './unit-tests.ts'
 
 // `npm test`: types, lint, unit tests and end-to-end tests. The last line has the totals.
@@ -29,6 +30,7 @@ const part = asked(HELP, () => partOf(wordsAfter(import.meta.url), files))
 /** All end-to-end files, without their thorough tests. */
 const isAll = part === 'all' || part === 'e2e'
 const began = performance.now()
+const commit = await commitTried()
 const cores = availableParallelism()
 const all: Result[] = []
 
@@ -86,7 +88,6 @@ const unit = () =>
       reports: results,
       maySkip: Boolean(whyNoLab),
       skipsSlow: part === 'all',
-      killAt: part === 'thorough' ? 'all' : undefined,
     }),
   )
 
@@ -104,11 +105,23 @@ const reliability = () =>
     return fromJunit(textOf(`${results}/reliability.xml`), exitCode, output)
   })
 
+const exitWith = (error: unknown) => process.exit(complain(error))
+const version = usesLabs ? (await release().catch(exitWith)).version : ''
+const resume = part === 'bats' && (await resumable(version).catch(exitWith))
+/** A line for each file with skipped tests. */
+const skipsOfFiles: string[] = []
+
 /** Runs an end-to-end file. Its thorough tests run only if the command line asks for them. */
 const endToEnd = (file: string, variables = {}) =>
-  told(`e2e/${file}`, `npm test -- e2e/${file}`, () =>
-    runEndToEnd(file, variables, isAll ? ['--filter-tags', '!thorough'] : []),
-  )
+  told(`e2e/${file}`, `npm test -- e2e/${file}`, async () => {
+    const run = () => runEndToEnd(file, variables, isAll ? ['--filter-tags', '!thorough'] : [])
+    const result = await (resume ? resume(file, run) : run())
+    skipsOfFiles.push(...skipLines(result.skipped ?? []).map(line => `${file}: ${line}`))
+    return result
+  })
+
+/** Other labs would starve its members, and it would report that. */
+const NEEDS_IDLE_MACHINE = 'diagnose.bats'
 
 /** Each file reuses the previous file's cluster (`cluster_up` in lab.bash). */
 const ONE_CLUSTER = ['chain.bats', 'serving.bats', 'status.bats', 'kubernetes.bats']
@@ -121,29 +134,27 @@ const inOneCluster = async () => {
 if (part === 'all') rmSync(results, { recursive: true, force: true })
 mkdirSync(results, { recursive: true })
 const checks = part === 'all' ? [check('types', 'npm', 'run', '--silent', 'types'), lint()] : []
-if (usesLabs) {
-  const { version } = await release().catch(error => process.exit(complain(error)))
-  console.log(`The labs run etcd ${version}, unless a test needs a specific version.`)
-}
+if (usesLabs) console.log(`The labs run etcd ${version}, unless a test needs a specific version.`)
 // The labs often wait, and the unit tests use that time.
-const unitTests = ['all', 'unit', 'thorough'].includes(part) ? unit() : undefined
-if (usesLabs && (part === 'all' || part === 'thorough')) await furnished()
+const unitTests = ['all', 'unit'].includes(part) ? unit() : undefined
+if (usesLabs && (part === 'all' || part === 'bats')) await furnished()
 // Node needs a tenth of a second to load these CAs at each start. All downloads of these tests are cached by now.
 if (part === 'all') delete process.env['NODE_EXTRA_CA_CERTS']
 const onLabs = files
   .filter(file =>
     isAll
       ? tests.some(test => test.file === file && !test.thorough) && !ONE_CLUSTER.includes(file)
-      : part === 'thorough' || part === `e2e/${file}`,
+      : (part === 'bats' && file !== NEEDS_IDLE_MACHINE) || part === `e2e/${file}`,
   )
   // The longest file starts first, so that no core waits for it at the end.
   .sort((a, b) => Number(b === 'life-cycle.bats') - Number(a === 'life-cycle.bats'))
   .map(file => () => endToEnd(file))
 if (isAll) onLabs.unshift(inOneCluster)
 if (part === 'reliability') onLabs.push(reliability)
-// More parallel labs only slow each other down.
-const turn = limiter(part === 'thorough' ? 2 : Math.floor(cores / 2) + 1)
+// More parallel labs only slow each other down. The unit tests take the place of one.
+const turn = limiter(Math.floor(cores / 2) + (part === 'bats' ? 2 : 1))
 await Promise.all([...checks, unitTests, ...(whyNoLab ? [] : onLabs.map(turn))])
+if (part === 'bats') await endToEnd(NEEDS_IDLE_MACHINE)
 
 const slowest = all
   .flatMap(result => result.tests)
@@ -154,6 +165,8 @@ for (const { seconds, file, name } of slowest)
   console.log(`${`${Math.round(seconds)} s`.padStart(7)}  ${file}: ${name}`)
 const sum = (of: 'passed' | 'failed') => all.reduce((total, result) => total + result[of], 0)
 console.log(`\n${clock().trim()} in all`)
-for (const line of skipLines([...all.flatMap(result => result.skipped ?? []), ...skipped])) console.log(line)
+const skips = resume ? skipsOfFiles.sort() : skipLines([...all.flatMap(one => one.skipped ?? []), ...skipped])
+for (const line of skips) console.log(line)
+if (resume) console.log(`All ${all.length} bats files, on commit ${commit}:`)
 console.log(`${sum('passed')} passed, ${sum('failed')} failed`)
 process.exitCode = sum('failed') || !all.length ? 1 : 0

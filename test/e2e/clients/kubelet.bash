@@ -5,18 +5,13 @@ FOLDER=pki/main/access/kubernetes
 MANIFEST=/etc/kubernetes/manifests/kube-apiserver.yaml
 OBJECTS=/api/v1/namespaces/default/configmaps
 KUBESPRAY_NODE=103
-KUBERNETES_VERSION=1.34.3
 
 # Exports the directories of the programs, or skips the file.
 needs_kubelet() {
-  local cache=${ETCD_RUNBOOKS_CACHE:-$HOME/.cache/etcd-runbooks} prefix
-  prefix=$cache/programs/kubernetes-$KUBERNETES_VERSION
-  if [ ! -x "$prefix/bin/kubelet" ]; then
-    command -v micromamba || skip "needs micromamba, to install conda-forge's kubernetes-server"
-    micromamba create -q -y -p "$prefix" --override-channels -c conda-forge kubernetes-server=$KUBERNETES_VERSION ||
-      skip "needs kubernetes-server $KUBERNETES_VERSION from conda-forge"
-  fi
-  export KUBERNETES=$prefix/bin RUNTIME=
+  local prefix
+  needs_kubernetes
+  KUBERNETES=$(dirname "$(command -v kubelet)")
+  export KUBERNETES RUNTIME=
   for name in containerd runc jq libjq1 libonig5; do
     prefix=$(cd "$ROOT" && set -o pipefail && node test/lab/programs.ts $name bookworm | tail -n 1) || skip "needs $name from Debian 12"
     RUNTIME+=" ${prefix%/bin/*}"

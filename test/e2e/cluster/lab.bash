@@ -42,6 +42,22 @@ needs() { available "$@" || skip "$FOUND"; }
 # needs_etcd OLDEST: later labs run at least this patch release, unless the caller has chosen a version
 needs_etcd() { [ -n "${ETCD_RUNBOOKS_ETCD-}" ] || { needs etcd "$1" && export ETCD_RUNBOOKS_ETCD=$FOUND; }; }
 
+# needs_package NAME PROGRAM PACKAGE…: puts these packages of conda-forge on the PATH, or skips the test
+needs_package() {
+  local prefix=${ETCD_RUNBOOKS_CACHE:-$HOME/.cache/etcd-runbooks}/programs/$1
+  if [ ! -x "$prefix/bin/$2" ]; then
+    command -v micromamba || skip "needs micromamba, to install $3 from conda-forge"
+    micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "${@:3}" || skip "needs $3 from conda-forge"
+  fi
+  export PATH=$prefix/bin:$PATH
+}
+
+KUBERNETES_VERSION=1.34.3
+needs_kubernetes() { needs_package kubernetes-$KUBERNETES_VERSION kubectl kubernetes-{server,client}=$KUBERNETES_VERSION; }
+
+# Debian's build has no S3 server.
+needs_rclone() { needs_package rclone rclone 'rclone>=1.65'; }
+
 # on HOST COMMAND…: runs over ssh as the inventory's user, or as root if sudo needs a password. Preserves the arguments and the exit code.
 on() {
   local host=$1
