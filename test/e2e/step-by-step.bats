@@ -22,7 +22,7 @@ teardown_file() {
   book=01-install books=''
   while [ "$book" != status ]; do
     run -0 runbook "$book"
-    [ "$book" != 04-cluster ] || [[ $output == *'no certificates yet, so 05-pki runs first'*'Back up '*'Start etcd'* ]]
+    [ "$book" != 04-cluster ] || [[ $output == *'no certificates yet, so 05-pki runs first'*'Back up '*'Start etcd'*'until 06-tls'* ]]
     books="$books ${book%%-*}"
     book=$(sed -n 's,^Next: .*zx .*runbooks/\([a-z0-9-]*\)\.ts.*,\1,p' <<<"$output")
   done

@@ -18,7 +18,7 @@ import {
 import { inspect, inspectMember, inspectMembers, isStopped, type Member } from '../../etcd/cluster/state.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
 import { lostData } from '../../etcd/health/recovery.ts'
-import { bootstrapMarker, unitFile, walFilesDirectory } from '../../etcd/inventory/paths.ts'
+import { bootstrapMarker, unitFile, walFilesDirectory, wrapperFile } from '../../etcd/inventory/paths.ts'
 import { requestToken } from '../../etcd/service/discovery.ts'
 import { updatePeerUrls } from '../../etcd/service/peer-urls.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
@@ -177,4 +177,11 @@ export async function removeBootstrapToken(run: Run, settings: ResourcesOf) {
     (await changesOn(host)).some(one => one.restarts),
   )
   await rolling(outdated ? 'Apply the changed settings' : title, running, settings, safeRestartPlan(run))
+}
+
+/** etcdctl needs the admin certificate, and reports only a timeout without it. In all.ts, 06-tls follows immediately. */
+export async function reportMissingWrapper({ cluster, options, isIncluded, report }: Run<'plaintext'>) {
+  if (isIncluded || options.dryRun || options.own.has('plaintext')) return
+  if (!(await cluster.members[0]!.file(wrapperFile(cluster))))
+    await report(notice('etcdctl times out on the members until 06-tls has set it up for TLS.'))
 }
