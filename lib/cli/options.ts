@@ -1,3 +1,4 @@
+import { isIP } from 'node:net'
 import minimist from 'minimist'
 import { nearest } from '../errors/did-you-mean.ts'
 import { usage } from '../errors/problem.ts'
@@ -225,7 +226,9 @@ const splitList = (words: string[], stray: string, forms: Map<string, string | u
   const [option = '', ...inOption] = words[start]?.split('=') ?? []
   if (stray.startsWith('-') || !forms.get(option.slice(2))?.endsWith(',…')) return
   const end = words.findIndex((word, at) => at > start && word.startsWith('-'))
-  const items = [...inOption, ...words.slice(start + 1, end < 0 ? undefined : end)].flatMap(wordsIn)
+  const values = [...inOption, ...words.slice(start + 1, end < 0 ? undefined : end)]
+  const items = values.flatMap(wordsIn)
+  if (!/, | ,/.test(values.join(' ')) && !items.every(isIP)) return
   return usage(`${stray} is not part of ${option}, because a space ends its value`, {
     next: `write the list without spaces: ${option} ${quote(items.join(','))}`,
   })

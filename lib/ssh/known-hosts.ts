@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { runLocally } from '../util/local.ts'
 import { linesOf } from '../util/text.ts'
 import { sshArguments } from './arguments.ts'
+import { readableBySsh } from './key-files.ts'
 import type { SshTarget } from './target.ts'
 
 /** A host key's fingerprint, as OpenSSH prints it. */
@@ -28,8 +29,9 @@ export const knownKeys = (target: SshTarget): { name: string; keys: KnownKey[] }
     ...(target.knownHostsFile ? [target.knownHostsFile] : (setting('userknownhostsfile')?.split(' ') ?? [])),
     ...(setting('globalknownhostsfile')?.split(' ') ?? []),
   ]
+  const asRead = (file: string) => (file === target.knownHostsFile ? readableBySsh(file) : file)
   const keys = files.flatMap(file =>
-    [...runLocally('ssh-keygen', '-l', '-F', name, '-f', file).stdout.matchAll(ENTRY)].map(
+    [...runLocally('ssh-keygen', '-l', '-F', name, '-f', asRead(file)).stdout.matchAll(ENTRY)].map(
       ([, line, fingerprint]) => ({
         file,
         line: Number(line),

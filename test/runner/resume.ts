@@ -16,12 +16,14 @@ type Places = { root?: string; cache?: string }
 /** Returns a function that runs a bats file, or returns its earlier result. @throws Problem exit 2 for uncommitted changes */
 export async function resumable(etcdVersion: string, { root = ROOT, cache = `${CACHE}/bats` }: Places = {}) {
   const git = $({ cwd: root, quiet: true, nothrow: true })
-  const [changes, tree] = await Promise.all([git`git status --porcelain`, git`git ls-tree -r HEAD`])
-  if (!tree.ok || changes.stdout)
+  const cleanTree = async () =>
+    !(await git`git status --porcelain`).stdout && (await git`git ls-tree -r HEAD`).stdout
+  const tree = await cleanTree()
+  if (!tree)
     throw usage('The count of all bats files is for one commit, but this directory differs from its commit', {
       next: 'commit your changes. To try them first, run one file: npm test -- e2e/FILE.bats',
     })
-  const code = tree.lines().filter(line => !UNREAD.test(line))
+  const code = tree.split('\n').filter(line => !UNREAD.test(line))
   const textWithIncludes = (file: string): string =>
     textOf(`${root}/test/e2e/${file}`).replace(/^include (\S+)/gm, (_, other) => textWithIncludes(other))
   mkdirSync(cache, { recursive: true })
@@ -32,7 +34,8 @@ export async function resumable(etcdVersion: string, { root = ROOT, cache = `${C
     if (earlier) return { ...earlier, notes: ['from an earlier run', ...earlier.notes] }
     const result = await run()
     // A file that was skipped as a whole runs as soon as its program is installed.
-    if (result.passed && !result.failed) writeFileSync(path, JSON.stringify(result))
+    if (result.passed && !result.failed && (await cleanTree()) === tree)
+      writeFileSync(path, JSON.stringify(result))
     return result
   }
 }

@@ -51,14 +51,12 @@ const scalar = (value: string): string =>
     ? value
     : JSON.stringify(value)
 
-const itemsIn = (list: string): string[] => list.match(/[^\s,]+/g) ?? [list]
-
 /** The inventory's advice for a user and a port names keys of a file that does not exist yet. */
 const machineRule: Validator = address => {
-  const [, user] = /^([^@]+)@/.exec(address) ?? []
+  const [, user] = /^([\w.-]+)@/.exec(address) ?? []
   if (user) return `includes a user. Write only the address, and add --user ${quote(user)}`
   if (/^[\d.]+:\d+$/.test(address))
-    return 'includes a port. Write only the address, and then set ssh.port in the new inventory'
+    return 'includes a port. Write only the address. If that is the port of sshd, set ssh.port in the new inventory'
   return (
     addressRule(address) ?? (isIP(address) ? undefined : 'is a name, but firewall rules need its IP address')
   )
@@ -67,8 +65,12 @@ const machineRule: Validator = address => {
 const machineOrNetworkRule: Validator = address =>
   (address.includes('/') ? networkRule : machineRule)(address)
 
+/** The inventory also accepts a local account. Here, such a word is more likely a part of a name or a sentence. */
+const mailRule: Validator = address =>
+  /^[^@]+@[^@]+$/.test(address) ? undefined : 'is not a mail address. Write NAME@DOMAIN, or leave it out'
+
 const addressesIn = (option: string, list: string, rule = machineRule): string[] => {
-  const addresses = itemsIn(list)
+  const addresses = list.match(/[^\s,]+/g) ?? [list]
   for (const address of addresses) {
     const fault = rule(address)
     if (fault) throw usage(`--${option}: ${quoted(address)} ${fault}`)
@@ -135,7 +137,8 @@ const inventoryText = ({ purpose, cluster, user, backups, mail, ...lists }: Answ
       ? setValue(commentOut(text, 'access'), 'clients', list(nodes ?? []))
       : setValue(text, 'nodes', list(nodes ?? members))
   text = backupSection(text, backups ?? `sftp:restic@${UNKNOWN_SERVER}:etcd`)
-  if (mail !== undefined) text = text.replace(/^# jobs: .*}/m, () => `jobs: { mail: ${list(itemsIn(mail))} }`)
+  if (mail !== undefined)
+    text = text.replace(/^# jobs: .*}/m, () => `jobs: { mail: ${list(addressesIn('mail', mail, mailRule))} }`)
   return text.replace(/^ {2}main: +/m, old => (cluster ? `  ${scalar(cluster)}:  `.padEnd(old.length) : old))
 }
 
@@ -151,6 +154,11 @@ const checked = (answers: Answers, file: string): { text: string; clusters: Clus
   if (backups && /^(s3|rest):(https?:\/\/)?[^/]+\/*$|[:.]\/*$|^\/+$/.test(backups))
     throw usage(
       `--backups: ${quoted(backups)} does not end with a name. Add a bucket or a directory, such as etcd`,
+    )
+  // The inventory cannot tell the name of a server from that of a bucket.
+  if (backups && /^s3:(\/\/|[\w-]+\/)/.test(backups))
+    throw usage(
+      `--backups: ${quoted(backups)} may lack its server. Write s3:https://SERVER/BUCKET, such as s3:https://s3.amazonaws.com/BUCKET/etcd`,
     )
   const text = inventoryText(answers)
   try {

@@ -54,6 +54,9 @@ export const printNextSteps = (
     !hasServer &&
       `In ${hosts}, replace ${UNKNOWN_SERVER} with the address of your SFTP server, in both lines.`,
     ...distinct(clusters.flatMap(tasksOf)),
+    isNew &&
+      clusters.some(({ access, firewall }) => !access && !firewall.clients?.length) &&
+      `In ${hosts}, list your applications under access, and their networks under firewall.clients.`,
     lacksMail &&
       `In ${hosts}, set jobs.mail or jobs.command. Otherwise a failed nightly job mails only root on its machine.`,
     ['Apply the inventory:', paste(all)],

@@ -32,7 +32,11 @@ test(
     assert.deepEqual(await ranAfter('echo >test/e2e/a.bats'), FILES)
     assert.deepEqual(await ranAfter('echo >code.ts'), FILES)
     assert.deepEqual(await ranAfter(':', '3.7.5'), FILES)
+
+    const duringEdit = await resumable('3.6.18', places)
     shell('echo edit >code.ts')
+    await duringEdit('a.bats', async () => ({ passed: 1, failed: 0, output: '', notes: [], tests: [] }))
     await assert.rejects(resumable('3.5.16', places), { exit: 2 })
+    assert.deepEqual(await ranAfter('git checkout -q code.ts', '3.6.18'), FILES)
   },
 )

@@ -24,7 +24,7 @@ export const sftpServer = (repository: string) => {
 export const UNKNOWN_SERVER = 'BACKUP-SERVER'
 
 /** restic's backends, and a directory. */
-const BACKEND = /^(sftp:|rest:https?:\/\/|(s3|b2|azure|gs|swift|rclone):(?!\/\/))\S+$|^\/[\w./-]+$/
+const BACKEND = /^(sftp:|rest:http|s3:|(b2|azure|gs|swift|rclone):(?!\/\/))\S+$|^\/[\w./-]+$/
 
 const repository = text('a restic repository', value => {
   if (value.includes(`@${UNKNOWN_SERVER}:`))
@@ -34,10 +34,10 @@ const repository = text('a restic repository', value => {
   if (value.startsWith('sftp:') && !sftpServer(value))
     return 'is not an SFTP repository. Write sftp:USER@HOST:/PATH or sftp://USER@HOST:PORT//PATH'
   // Other tools read the first name in s3://NAME/ as a bucket, but restic connects to it.
-  if (value.startsWith('s3://'))
-    return 'has the form of another tool. Write s3:SERVER/BUCKET, such as s3:s3.amazonaws.com/BUCKET/etcd'
+  if (/^s3:\/\/[\w-]*(\/|$)/.test(value))
+    return 'has no server. Write s3:SERVER/BUCKET, such as s3:s3.amazonaws.com/BUCKET/etcd'
   if (!BACKEND.test(value))
-    return 'is not a restic repository. Start it with its backend, as in sftp:USER@HOST:/PATH, s3:SERVER/BUCKET or rest:https://HOST/PATH'
+    return 'is not a restic repository. Start it with its backend, as in sftp:USER@HOST:/PATH, s3:SERVER/BUCKET, gs:BUCKET:/PATH or rest:https://HOST/PATH'
 })
 
 export const elsewhere = section({

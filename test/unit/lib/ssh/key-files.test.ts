@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { sshArguments } from '../../../../lib/ssh/arguments.ts'
@@ -45,6 +45,19 @@ test('a clean or missing file gets no copy, and a copy is private and keeps its 
   writeFileSync(`${path}.open`, 'key', { mode: 0o644 })
   const copy = readableBySsh(`${path}.open`)
   assert.deepEqual([copy, join(copy, '..')].map(modeOf), [modeOf(`${path}.open`), '700'])
+})
+
+test("the copy of another user's key is private, because ssh would now check its mode", needs('root'), () => {
+  const path = join(temporaryFolder(), 'key')
+  writeFileSync(path, 'key', { mode: 0o640 })
+  chownSync(path, 1, 0)
+  assert.equal(modeOf(readableBySsh(path)), '600')
+})
+
+test('the file for ssh has no quote in its path', () => {
+  const path = join(temporaryFolder(), "o'neil")
+  writeFileSync(path, 'key\n')
+  assert.match(readableBySsh(path), /^[^']+\/oneil$/)
 })
 
 test('ssh still finds the certificate of a pasted key', needs('ssh'), () => {

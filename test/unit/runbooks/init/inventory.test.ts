@@ -32,6 +32,7 @@ for (const purpose of ['patroni', 'kubernetes', 'applications'])
     assert.equal(await init(`--members 192.0.2.1,192.0.2.2,192.0.2.3 --for ${purpose} ${S3}`), 0)
     assert.doesNotMatch(text('hosts.yaml'), /10\.0\.|example\.com/)
     assert.equal(written().pki.leafDays, undefined)
+    assert.equal(output().includes('list your applications'), purpose === 'applications')
     const { members, access = {}, firewall, monitoring, loadBalancers, ssh, ...rest } = written()
     const nodes = Object.values(access).flatMap(client => client.nodes)
     assert.deepEqual(nodes, purpose === 'applications' ? [] : members.map(({ address }) => address))
@@ -128,7 +129,10 @@ for (const [line, message] of [
   ['--members 192.0.2.1, 192.0.2.2 --for patroni', /is not part of --members/],
   [`${NEW} --nodes 198.51.100.0/24`, /Write the address of each machine$/],
   [`${NEW} --mail |sh`, /^--mail: .* is not a mail address/],
-  [`${NEW} --backups s3://bucket/etcd`, /Write s3:SERVER\/BUCKET/],
+  [`${NEW} --backups s3://bucket/etcd`, /may lack its server/],
+  [`${NEW} --backups s3:bucket/etcd`, /may lack its server/],
+  [`${NEW} --mail a@corp.invalid,and,b@corp.invalid`, /`and` is not a mail address/],
+  ['--members ssh://me@192.0.2.1 --for patroni', /is a URL/],
   [`${NEW} --backups nas:/srv/etcd`, /sftp:USER@HOST:\/PATH/],
   [`${NEW} --backups ssh://me@nas/etcd`, /sftp:USER@HOST:\/PATH/],
   [`${NEW} --backups gs://bucket/etcd`, /is not a restic repository/],

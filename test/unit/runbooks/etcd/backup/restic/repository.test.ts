@@ -36,6 +36,11 @@ test('the inventory refuses incomplete or unsafe repositories', () => {
   for (const [keys, message] of [
     ['repository: rest:https://me:hunter2@store/', /has a password/],
     ['repository: backups', /is not a restic repository/],
+    ['repository: s3://bucket/etcd', /has no server/],
+    [
+      'repository: s3://store:9000/a, pki: { repository: s3://store:9000/a, passwordFile: b }',
+      /needs its own/,
+    ],
     ['repository: sftp:-oProxyCommand=x:/a', /is not an SFTP repository/],
     ['repository: sftp:me@store:/a', /Add both `identityFile` and `knownHostsFile`/],
     ['repository: s3:a/b, pki: { repository: s3:a/b, passwordFile: b }', /needs its own repository/],
