@@ -153,12 +153,13 @@ teardown() { note_failure; }
 }
 
 @test 'H16: all members are lost, the nodes reboot, and a restore on new addresses brings the API back' {
-  answered 08-backup --now
+  backup=$(answered 08-backup --now | grep -o 'main-etcd.*\.db' | tail -n 1)
   destroy 14 15 16
   for node in $(nodes); do fault restart "lb$((node - 100))"; done
   for node in $(nodes); do eventually 300 waits_for "$node" 20s; done
   edit "s/^      etcd4: .*/      etcd7: $NET.17/; s/^      etcd5: .*/      etcd8: $NET.18/; s/^      etcd6: .*/      etcd9: $NET.19/"
-  guide docs/restic.md 'Restore after all hosts are lost'
+  # After the restore of an older backup, the run asks for a name.
+  in_lab "$(page_commands docs/restic.md 'Restore after all hosts are lost' | sed "s/latest/$backup/")"
   for node in $(nodes); do
     seconds=$(($(started_at "$node") - $(at "$node" stat -c %Y $MANIFEST)))
     echo "# kube-apiserver on $node has started $seconds s after its edit" >&3

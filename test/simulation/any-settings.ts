@@ -44,10 +44,9 @@ export const anySettings = (version: string): fc.Arbitrary<Config> =>
           'https://example.com:443',
           'https://a.example.com:1,https://b.example.com:2',
         ),
-        'cipher-suites': fc.subarray(
-          ['TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256', 'TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384'],
-          { minLength: 1 },
-        ),
+        'cipher-suites': fc
+          .subarray(['TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256'])
+          .map(more => [...more, 'TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384']),
         'log-level': fc.constantFrom('info', 'debug'),
         metrics: fc.constantFrom('basic', 'extensive'),
         'auth-token-ttl': fc.integer({ min: 60, max: 900 }),

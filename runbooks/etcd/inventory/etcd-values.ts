@@ -99,3 +99,11 @@ export const conflictProblem = (key: string, config: Record<string, unknown>): s
   if (key === 'heartbeat-interval' && !('election-timeout' in config) && election < 5 * heartbeat)
     return `needs an \`election-timeout\` of at least ${5 * heartbeat}. The default is ${election}`
 }
+
+/** The kind of key that `cipher-suites` requires with TLS 1.2. Undefined if it allows both. */
+export const onlyKeyKind = (config: Record<string, unknown>): 'RSA' | 'ECDSA' | undefined => {
+  const kinds = (['RSA', 'ECDSA'] as const).filter(kind =>
+    String(config['cipher-suites']).includes(`_${kind}_`),
+  )
+  return kinds.length === 1 ? kinds[0] : undefined
+}

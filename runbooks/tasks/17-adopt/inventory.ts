@@ -18,6 +18,7 @@ import { DEBIAN_PACKAGES } from '../../etcd/install/packages.ts'
 import { architectureOf } from '../../etcd/install/release.ts'
 import { expectedSha256 } from '../../etcd/inventory/checksums.ts'
 import type { ClusterSpec, HostSpec } from '../../etcd/inventory/cluster.ts'
+import { onlyKeyKind } from '../../etcd/inventory/etcd-values.ts'
 import { nameRule } from '../../etcd/inventory/formats.ts'
 import { read } from '../../etcd/inventory/load.ts'
 import { program } from '../../etcd/inventory/paths.ts'
@@ -156,6 +157,8 @@ export const inventoryEntry = async (members: NamedMember[]) => {
   const hosts = members.map(member => member.host)
   const clientPort = Number(listenUrl(members[0]!, etcd).port)
   const peerPort = Number(/:(\d+)(,|$)/.exec(etcd.settings['listen-peer-urls'] ?? '')?.[1] ?? 2380)
+  // etcd's sample file allows only suites for RSA.
+  const algorithm = onlyKeyKind(config ?? {}) === 'RSA' ? 'rsa-2048' : undefined
   const cluster = {
     members: Object.fromEntries(addresses),
     ssh: host.ssh.user && { user: host.ssh.user },
@@ -170,7 +173,7 @@ export const inventoryEntry = async (members: NamedMember[]) => {
     },
     install: packages && { from: 'package', packages },
     // With one CA, any client can impersonate a member. Preventing that is a separate change, after the adoption.
-    pki: pkiFolder && { from: pkiFolder, guardPeers: false },
+    pki: pkiFolder ? { from: pkiFolder, guardPeers: false } : algorithm && { algorithm },
   }
   const renamed = members.flatMap(({ name, oldName }) =>
     name === oldName ? [] : `${name} was named ${oldName}.`,

@@ -145,7 +145,7 @@ test('authentication that is off is urgent, unless the inventory has authenticat
   ] as const) {
     const { health, findings, summary } = await statusWith(
       onAllMembers({ outputs: { auth_state: answer, users_and_roles: USERS } }),
-      spec,
+      { ...spec, loadBalancers: [] },
     )
     assert.match(
       `${health} ${findings.flatMap(({ kind }) => (kind.startsWith('auth') ? kind : []))} ${summary.replace(/\. (lb1|No backup) is .*/, '')}`,
