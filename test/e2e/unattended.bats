@@ -281,6 +281,6 @@ resume_backups() { each sh -c 'rm -r /run/systemd/system/etcd-backup.service.d &
   on $OPERATOR npx etcd-runbooks 20-jobs --remove
   [ "$(units)" = "$before" ]
   operate 20-jobs --remove
-  [ "$(units)" = "$(grep -F .before <<<"$before")" ]
+  [ "$(units)" = "$(grep -F -e .before -e own.conf <<<"$before")" ]
   [ -z "$(on $OPERATOR systemctl list-timers --no-legend 'etcd-*')" ]
 }
