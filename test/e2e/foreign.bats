@@ -173,7 +173,8 @@ update_peer_url() {
   run -5 runbook 11-members --yes --allow-downtime
   [[ $output == *'cannot connect to the old address'*'remove new2 from the inventory'* ]]
   sed -i /new2:/d hosts.yaml
-  run -0 runbook 11-members --yes --allow-downtime
+  # The peers get the address for clients, which ends a protection.
+  run -0 runbook 11-members --yes --allow-downtime --confirm-cluster "$(cluster_name)"
   operate
 }
 
