@@ -9,7 +9,7 @@ import { hostsOf } from '../../etcd/inventory/cluster.ts'
 /** Bytes and TCP segments with data, as the server counts them. */
 export type Traffic = { sent: number; received: number; segmentsOut: number; segmentsIn: number }
 export type End = { address: string; port: number }
-/** `rttMs` is the kernel's smoothed round trip. */
+/** `rttMs` is from the kernel's smoothed round trip. */
 export type Connection = Traffic & { local: End; peer: End; rttMs: number; isClosed: boolean }
 
 /** By the names in sample.sh. A metric that etcd lacks is undefined. */
@@ -74,6 +74,16 @@ const connectionsIn = (lines: string[], isClosed = false): Connection[] =>
     return { local, peer, sent, received, segmentsOut, segmentsIn, rttMs, isClosed }
   })
 
+/**
+ * The round trip without the share of the time before the first sample. Each segment keeps 7/8 of the smoothed value
+ * (RFC 6298). So a quiet link would still look slow half a minute after it has recovered.
+ */
+const recentRtt = (first: number, last: number, segments: number): number => {
+  if (last >= first || segments <= 0) return last
+  const kept = (7 / 8) ** segments
+  return Math.max(0.001, (last - first * kept) / (1 - kept))
+}
+
 /** Reads the output of `watch_load`. */
 export function parseSample(host: Host, text: string): MachineSample {
   const ends = ({ local, peer }: Connection) => `${keyOf(local)} ${keyOf(peer)}`
@@ -83,7 +93,12 @@ export function parseSample(host: Host, text: string): MachineSample {
     // A later connection can have the same ports.
     earlier.delete(ends(connection))
     if (!before || before.received > connection.received || before.sent > connection.sent) return connection
-    return { ...connection, ...addTraffic([connection, before], [1, -1]) }
+    const traffic = addTraffic([connection, before], [1, -1])
+    return {
+      ...connection,
+      ...traffic,
+      rttMs: recentRtt(before.rttMs, connection.rttMs, traffic.segmentsOut),
+    }
   }
   return {
     host,

@@ -42,6 +42,12 @@ describe('Faults', () => {
     'network etcd3 etcd1',
     'network etcd3 etcd2',
   )
+  finds('a link that has just recovered', { etcd3: { earlierRttMs: 208, rttMs: 62.7 } })
+  finds(
+    'a link that is better, but still slow',
+    { etcd3: { earlierRttMs: 208, rttMs: 120 } },
+    ...['network etcd3 etcd1', 'network etcd3 etcd2'],
+  )
   finds('members that are meant to be far apart', {
     etcd3: { rttMs: 150 },
     inventory: { etcd: { config: { 'heartbeat-interval': 150, 'election-timeout': 1500 } } },

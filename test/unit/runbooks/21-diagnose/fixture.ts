@@ -27,6 +27,8 @@ export type Machine = {
   /** The counters of the last sample that differ. */
   last?: Record<string, number | undefined>
   rttMs?: number
+  /** In the first sample. */
+  earlierRttMs?: number
   sockets?: Socket[]
   isIncomplete?: true
 }
@@ -58,6 +60,7 @@ function printSample(host: Host, scene: Scene) {
     ...counters('first', first),
     ...counters('last', last),
     ...peers.flatMap(([name, address]) => [
+      `first-socket ${host.address}:2380 ${address}:4000 0 0 0 0 ${own.earlierRttMs ?? scene[name as Name]?.earlierRttMs ?? 0.2}`,
       `last-socket ${host.address}:2380 ${address}:4000 900 0 9 0 ${own.rttMs ?? scene[name as Name]?.rttMs ?? 0.2}`,
       // An idle connection keeps its old round trip.
       `last-socket ${host.address}:2380 ${address}:4001 0 0 0 0 0.1`,
