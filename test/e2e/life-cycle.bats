@@ -108,7 +108,7 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
 }
 
 @test "etcdctl and logs work as the admin" {
-  "$ROOT/bin/etcd-runbooks" --hosts "$INVENTORY" etcdctl user list | grep -x root
+  "$ROOT/bin/etcd-runbooks" --hosts "$INVENTORY" ${SUDO_PASSWORD:+--sudo-password-fd 7} etcdctl user list 7<<<"${SUDO_PASSWORD-}" | grep -x root
   runbook logs --all | grep 'etcd2 .*ready to serve client requests'
 }
 
