@@ -116,7 +116,7 @@ END
   each systemctl start etcd-backup
   eventually 40 calls EtcdCertificateExpiring
   watched
-  runbook 12-rotate-certificates --yes
+  runbook all --yes --confirm-cluster "$LAB"
   each systemctl start etcd-backup
   eventually 40 silent
 }
