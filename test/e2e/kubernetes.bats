@@ -159,6 +159,7 @@ compacts() {
   [[ $output == *'shop on lb1 is out of date: file /etc/shop/etcd/ca.crt'* ]]
   on lb1 systemctl disable --now shop
   sed -i '/^      shop:/s/nodes:.*}/}/' "$INVENTORY"
+  runbook 13-client-access --yes --confirm-cluster "$LAB"
 }
 
 # bats test_tags=thorough
