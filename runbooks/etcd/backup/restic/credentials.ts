@@ -29,7 +29,7 @@ const readFile = (path: string, { isSecret = true, decode = decodeText } = {}): 
 }
 
 /** An existing repository may have a password of random bytes. Only a variable's limit applies: it cannot have a NUL. */
-export const readPassword = (path: string): string => {
+const readPassword = (path: string): string => {
   const text = readFile(path, { decode: bytes => new TextDecoder().decode(bytes) })
   if (text.includes('\0')) throw notUtf8(path)
   return text.trim()

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../../../lib/errors/problem.ts'
@@ -79,6 +79,13 @@ test('a repository with another ID gets a copy of pki/, and a new address needs 
   rmSync(id)
   spec.backup.elsewhere.pki.repository = 'rest:pk'
   assert.deepEqual([await copy(), w.asked], [1, []])
+})
+
+test('the mode of the password file does not make the copy of pki/ look outdated', async () => {
+  const { spec, copy } = site()
+  await copy()
+  chmodSync(spec.backup.elsewhere.pki.passwordFile, 0o644)
+  assert.equal(isPkiCopyOutdated(spec), false)
 })
 
 test('a fetched directory is not copied back', async () => {
