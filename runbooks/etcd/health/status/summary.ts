@@ -41,7 +41,7 @@ const availability = (cluster: ClusterReading): string => {
 }
 
 /** The last line of a status. */
-export const summarize = (cluster: ClusterReading, allLoadBalancers: { name: string }[]): string => {
+export const summarize = (cluster: ClusterReading): string => {
   const { loadBalancers, clientReads } = cluster
   const sentences = [availability(cluster)]
   const virtualIp = clientReads.find(({ name }) => !name)
@@ -51,7 +51,7 @@ export const summarize = (cluster: ClusterReading, allLoadBalancers: { name: str
   const [holder, second] = loadBalancers.filter(({ holdsVirtualIp }) => holdsVirtualIp)
   if (holder && !second && !virtualIp?.error)
     sentences.push(`The virtual IP ${holder.virtualIp} is on ${holder.name}`)
-  const [only, another] = allLoadBalancers
+  const [only, another] = cluster.state.loadBalancers
   if (only && !another && cluster.members.some(isServing) && !clientReads.some(({ error }) => error))
     sentences.push(`${only.name} is the only load balancer, so its clients tolerate no failure of it`)
   if (cluster.hasAuth === false && !cluster.missingAuth)

@@ -148,7 +148,7 @@ test('authentication that is off is urgent, unless the inventory has authenticat
       { ...spec, loadBalancers: [] },
     )
     assert.match(
-      `${health} ${findings.flatMap(({ kind }) => (kind.startsWith('auth') ? kind : []))} ${summary.replace(/\. (lb1|No backup) is .*/, '')}`,
+      `${health} ${findings.flatMap(({ kind }) => (kind.startsWith('auth') ? kind : []))} ${summary.replace(/\. No backup is .*/, '')}`,
       expected,
     )
   }
