@@ -296,3 +296,13 @@ test('a drop-in that starts the unmanaged etcd must move into the unit before it
   assert.match(await advice(true), /into the unit/)
   assert.match(await advice(false), /inventory/)
 })
+
+for (const [suites, algorithm] of [
+  ['TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256', 'rsa-2048'],
+  ['TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256', 'ecdsa-p256'],
+])
+  test(`--from chooses ${algorithm} for the cipher suites ${suites}`, async () => {
+    const { run, clusters } = discovery(unmanaged(withVariables(DEBIAN, { CIPHER_SUITES: suites! })))
+    await run()
+    assert.equal(clusters()[0]!.pki.algorithm, algorithm)
+  })
