@@ -46,13 +46,16 @@ const roleOf = (status?: EndpointStatus, healthy?: boolean, error = '') => {
 /** During a restore, an empty data directory is not a loss. */
 const isRestoring = async (state: ClusterState): Promise<boolean> => (await membersToResume(state)).length > 0
 
+/** A member that keeps crashing also loads for a moment. systemd counts a crash only when it restarts the unit. */
+const startsWithoutCrash = ({ service }: Member): boolean =>
+  service.ActiveState === 'activating' && service.NRestarts === '0' && service.Result === 'success'
+
 const diagnoseMember = async (host: Member) => {
   const { endpoint, ...facts } = await gather({
     endpoint: host.isFrozen ? undefined : queryEndpoint(host),
     etcdctlFault: etcdctlFault(host),
     hasUnloadedCas: restartIfCaChanged(host).then(Boolean),
-    // A member that keeps crashing also loads for a moment.
-    task: host.service.ActiveState === 'activating' && host.service.NRestarts === '0' && startupTask(host),
+    task: startsWithoutCrash(host) && startupTask(host),
     lostWal: mustBeReplaced(host),
     newAddress: newAddress(host),
     fileShortage: fileShortage(host),

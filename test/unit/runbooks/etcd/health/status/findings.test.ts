@@ -71,6 +71,11 @@ onMember(
 )
 onMember('crash loop', crashing(PANIC), /crashing: .*permission denied/)
 onMember('first crash', crashing(PANIC, '0'), /keeps crashing: failed to open database/)
+onMember(
+  'first crash, and systemd restarts etcd during the reading',
+  { ...crashing(PANIC, '0'), outputs: { last_etcd_errors: PANIC, startup_task: 'loading' } },
+  /keeps crashing: failed to open database/,
+)
 onMember('error of systemd', crashing(`${PANIC}\netcd.service: no dir`), /crashing: etcd.service: no dir/)
 onMember('starting, with an old error', service('activating', 'success', '0', PANIC), /not joined yet/)
 onMember(
