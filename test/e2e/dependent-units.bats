@@ -67,7 +67,7 @@ pid_on() { on "$1" systemctl show -p MainPID --value api; }
 @test 'the nightly defragmentation stops no unit, and no member keeps its deleted database' {
   on etcd1 sh -ec 'head -c 750000 /dev/urandom | base64 -w 0 >/root/value
     for key in $(seq 400); do /opt/etcd/bin/etcdctls put /large/$((key % 150)) </root/value; done >/dev/null'
-  ctl etcd1 compact --physical "$(ctl etcd1 put /last 1 -w fields | sed -n 's/^"Revision" : //p')"
+  ctl etcd1 compact --physical --command-timeout=2m "$(ctl etcd1 put /last 1 -w fields | sed -n 's/^"Revision" : //p')"
   ctl etcd1 put /last 2
   for member in etcd1 etcd2; do
     on etcd3 systemd-run --quiet -p Restart=always /opt/etcd/bin/etcdctls --endpoints="https://$(address $member):2379" watch /nothing

@@ -27,7 +27,7 @@ teardown_file() {
 }
 
 @test "a cluster without writes since its compaction is compared after a restart" {
-  ctl etcd1 compact "$(ctl etcd1 get x -w json | jq .header.revision)" --physical
+  ctl etcd1 compact "$(ctl etcd1 get x -w json | jq .header.revision)" --physical --command-timeout=2m
   on etcd2 systemctl restart etcd
   eventually 30 all_serve
   run -0 runbook status

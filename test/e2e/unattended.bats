@@ -109,7 +109,7 @@ fragment() {
     until curl -sS localhost:2381/metrics | awk "/^etcd_mvcc_db_total_size_in_bytes / { size = \$2 } END { exit size < 33e6 }"; do
       head -c 700000 /dev/zero | tr "\0" x | etcdctls put /filler/key
     done
-    etcdctls compact --physical "$(etcdctls del --prefix /filler/ -w fields | sed -n "s/^.Revision. : //p")"' >/dev/null
+    etcdctls compact --physical --command-timeout=2m "$(etcdctls del --prefix /filler/ -w fields | sed -n "s/^.Revision. : //p")"' >/dev/null
   eventually 30 is_fragmented
 }
 is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance --dry-run) == *'Defragment etcd'* ]]; }
