@@ -107,6 +107,19 @@ test('a refused value is rolled back on the first member, and reaches no other m
   assert.equal(w.state(), state)
 })
 
+test('stopped members keep their cipher suites, unless etcd refuses one of them', async () => {
+  const known = 'TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305'
+  const withoutThem = async (suites: string) => {
+    const w = await started(withConfig(`cipher-suites: [${suites}]`))
+    for (const machine of w.machines.values()) machine.runs = false
+    w.closeTerminal()
+    await w.run(cluster, ['--yes'], before)
+    assert.ok([...w.machines.values()].every(machine => !machine.loaded!.includes('cipher-suites')))
+  }
+  await assert.rejects(withoutThem(known), { message: /^Not ending/ })
+  await withoutThem(`${known}, TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA384`)
+})
+
 test('killed after any command, a bootstrap resumes with one token', slowTest(), async () => {
   const whole = simulate(before)
   const bootstrap = (w: typeof whole) => w.run(CHAIN, PLAINTEXT)
