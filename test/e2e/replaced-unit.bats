@@ -32,7 +32,7 @@ ends_healthy() {
   refused_without_harm 04-cluster
   [[ $(printed '\S*(npx )?zx ') == *17-adopt.ts* ]]
   runbook 17-adopt --yes
-  ends_healthy
+  without_authentication ends_healthy
 }
 
 @test "a cluster of these runbooks gets its unit back, also after etcd has run as root" {
@@ -88,5 +88,5 @@ END
   [[ $output == *"17-adopt.ts --from $FIRST"* ]]
   follow ssh
   adopt
-  ends_healthy
+  without_authentication ends_healthy
 }
