@@ -38,7 +38,7 @@ export const manifestAt = (
 const root = temporaryFolder()
 
 /** Writes a valid snapshot with its manifest. Each minute after 10:00 gives different content. */
-export const snapshotOf = (minute: number, more: Partial<Manifest> = {}, directory = root) => {
+export const snapshotOf = (minute: number, more: Partial<Manifest> = {}, directory = temporaryFolder()) => {
   const bytes = withChecksum(Buffer.alloc(4096, `minute ${minute}`))
   const time = `10:${String(minute).padStart(2, '0')}`
   const manifest = manifestAt(time, { clusterId: '1a', revision: 5, ...more }, bytes)
