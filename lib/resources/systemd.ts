@@ -5,6 +5,10 @@ import { type Script, sh, withCleanup } from '../steps/script.ts'
 /** The process has exited, and systemd will start it again. Since version 254, that also has the state `auto-restart-queued`. */
 export const waitsForRestart = ({ SubState = '' }: Unit): boolean => SubState.startsWith('auto-restart')
 
+/** The process has exited since the unit was started. systemd counts that only when it restarts the unit. */
+export const hasExitedSinceStart = (state: Unit): boolean =>
+  state.ActiveState === 'failed' || waitsForRestart(state) || Number(state.NRestarts) > 0
+
 /** A unit that is loaded as it is on disk. The command `enable` runs unless the unit is enabled. */
 export const unit =
   (name: string, enable?: Script): Resource =>

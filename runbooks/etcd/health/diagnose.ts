@@ -1,4 +1,5 @@
 import { firstFailure } from '../../../lib/errors/problem.ts'
+import { hasExitedSinceStart } from '../../../lib/resources/systemd.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -46,9 +47,9 @@ const roleOf = (status?: EndpointStatus, healthy?: boolean, error = '') => {
 /** During a restore, an empty data directory is not a loss. */
 const isRestoring = async (state: ClusterState): Promise<boolean> => (await membersToResume(state)).length > 0
 
-/** A member that keeps crashing also loads for a moment. systemd counts a crash only when it restarts the unit. */
+/** A member that keeps crashing also loads for a moment. */
 const startsWithoutCrash = ({ service }: Member): boolean =>
-  service.ActiveState === 'activating' && service.NRestarts === '0' && service.Result === 'success'
+  service.ActiveState === 'activating' && !hasExitedSinceStart(service)
 
 const diagnoseMember = async (host: Member) => {
   const { endpoint, ...facts } = await gather({

@@ -6,6 +6,7 @@ import {
   runbookCommand,
   warning,
 } from '../../../lib/errors/problem.ts'
+import { hasExitedSinceStart } from '../../../lib/resources/systemd.ts'
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import { asValue } from '../../../lib/ssh/read-error.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -317,7 +318,7 @@ const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?:
   const repair = [showLog(host, 'etcd'), 'Fix the cause, then start it:', runbookCommand('04-cluster')]
   const down = (why: string, next: Advice = repair) =>
     fail('member-down', `${name} does not answer: ${why}`, recovery ?? next)
-  const { ActiveState = 'inactive', Result, NRestarts } = host.service
+  const { ActiveState = 'inactive', Result } = host.service
   if (ActiveState === 'inactive' && !recovery && isAllEmpty(host.cluster))
     return down('the cluster is not set up', runbookCommand('all'))
   if (
@@ -330,7 +331,7 @@ const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?:
   if (ActiveState === 'failed')
     return down(`etcd.service failed (${Result})${loggedError ? `. Its last error: ${loggedError}` : ''}`)
   if (ActiveState === 'activating') {
-    const isCrashing = loggedError && (Number(NRestarts) > 0 || Result !== 'success')
+    const isCrashing = loggedError && hasExitedSinceStart(host.service)
     return down(
       isCrashing ? `etcd keeps crashing: ${loggedError}` : 'etcd.service is starting and has not joined yet',
     )

@@ -1,5 +1,6 @@
 import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { failed, notice, refused, stopIf } from '../../../lib/errors/problem.ts'
+import { hasExitedSinceStart } from '../../../lib/resources/systemd.ts'
 import { compare, type ResourcesOf, scriptOf } from '../../../lib/steps/ensure.ts'
 import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { RESTART_TIMEOUT } from '../../../lib/steps/rolling-restart.ts'
@@ -26,7 +27,7 @@ import { getsAuth, unfitForAuth } from './authentication.ts'
 import { checkMembers, checkSettings } from './checks.ts'
 import { checkBeforeRestarts, wouldBootstrap } from './guards.ts'
 import { installDiscoveryCertificates, safeRestartPlan } from './settings.ts'
-import { announceDependentUnits, hasExitedSinceStart, isRunning, needsBootstrap } from './start.ts'
+import { announceDependentUnits, isRunning, needsBootstrap } from './start.ts'
 
 // The checks and rare branches of the first start. Marker files let an interrupted bootstrap resume.
 // Step by step, 04 comes before 05, and 00 is optional. But both must come before the first start.
@@ -101,14 +102,14 @@ export async function createDiscoveryToken({ cluster, members, change }: Run) {
   const first = members.slice(0, 1)
 
   if (bootstrapToken(state)) {
-    if (!state.members.some(hasExitedSinceStart)) return
+    if (!state.members.some(({ service }) => hasExitedSinceStart(service))) return
     const discard = (member: Host) =>
       member.change`write_bootstrap_marker ${bootstrapMarker(cluster, member)}`
     await change('Discard the used discovery token', first, discard)
   }
 
   const started = (await inspectMembers(members)).filter(
-    member => member.hasProcess || hasExitedSinceStart(member),
+    member => member.hasProcess || hasExitedSinceStart(member.service),
   )
   const stop = (member: Host) =>
     member.change({

@@ -41,7 +41,12 @@ const service = (ActiveState: string, Result = 'success', NRestarts = '0', log =
   outputs: { last_etcd_errors: log },
 })
 const PANIC = 'failed to open database: permission denied'
-const crashing = (log: string, restarts = '1') => service('activating', 'exit-code', restarts, log)
+const crashing = (log: string, NRestarts = '1'): Overrides => ({
+  ...service('activating', 'exit-code', NRestarts, log),
+  units: {
+    [paths.UNIT]: { ActiveState: 'activating', SubState: 'auto-restart', Result: 'exit-code', NRestarts },
+  },
+})
 
 onMember(
   'no sudo',
