@@ -46,7 +46,7 @@ export const anySettings = (version: string): fc.Arbitrary<Config> =>
         ),
         'cipher-suites': fc
           .subarray(['TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256'])
-          .map(more => [...more, 'TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384']),
+          .map(more => [...more, 'TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256']),
         'log-level': fc.constantFrom('info', 'debug'),
         metrics: fc.constantFrom('basic', 'extensive'),
         'auth-token-ttl': fc.integer({ min: 60, max: 900 }),

@@ -100,7 +100,13 @@ export const conflictProblem = (key: string, config: Record<string, unknown>): s
     return `needs an \`election-timeout\` of at least ${5 * heartbeat}. The default is ${election}`
 }
 
-/** The kind of key that `cipher-suites` requires with TLS 1.2. Undefined if it allows both. */
+const SUITE =
+  'TLS_((ECDHE_ECDSA|ECDHE_RSA|RSA)_WITH_)?(AES_128_(GCM|CBC)_SHA256|AES_256_GCM_SHA384|CHACHA20_POLY1305(_SHA256)?|(AES_128_CBC|AES_256_CBC|3DES_EDE_CBC|RC4_128)_SHA)'
+
+/** A list of the names in Go's crypto/tls, with commas. etcd refuses any other name. */
+export const KNOWN_SUITES = RegExp(`^${SUITE}(,${SUITE})*$`)
+
+/** The kind of key that `cipher-suites` requires with TLS 1.2. Undefined if it names both, or neither. */
 export const onlyKeyKind = (config: Record<string, unknown>): 'RSA' | 'ECDSA' | undefined => {
   const kinds = (['RSA', 'ECDSA'] as const).filter(kind =>
     String(config['cipher-suites']).includes(`_${kind}_`),

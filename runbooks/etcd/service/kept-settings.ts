@@ -15,6 +15,7 @@ import {
 } from '../config/etcd-yaml.ts'
 import { flagsOf } from '../config/formats.ts'
 import { STYLES } from '../config/styles.ts'
+import { KNOWN_SUITES } from '../inventory/etcd-values.ts'
 import { peerCaFile } from '../inventory/paths.ts'
 import { decisionOn, METRICS } from '../inventory/protections.ts'
 import { requireAllowedCn } from '../pki/allowed-peer-names.ts'
@@ -88,13 +89,9 @@ function peerNamesInUse(member: Member): Settings {
   return peerNamesOf(member, own ? [own] : settingsOf(cluster.members))
 }
 
-/** The names in Go's crypto/tls. etcd refuses any other. */
-const SUITE =
-  'TLS_((ECDHE_ECDSA|ECDHE_RSA|RSA)_WITH_)?(AES_128_(GCM|CBC)_SHA256|AES_256_GCM_SHA384|CHACHA20_POLY1305(_SHA256)?|(AES_128_CBC|AES_256_CBC|3DES_EDE_CBC|RC4_128)_SHA)'
-
 /** An invalid value may be the reason why a member is stopped. etcd refuses cipher suites together with TLS 1.3. */
 function tlsLimits(now: Flags, wanted: Flags): Protective[] {
-  const valid = { 'tls-min-version': /^TLS1\.[23]$/, 'cipher-suites': RegExp(`^${SUITE}(,${SUITE})*$`) }
+  const valid = { 'tls-min-version': /^TLS1\.[23]$/, 'cipher-suites': KNOWN_SUITES }
   const keys = Object.keys(valid) as (keyof typeof valid)[]
   if (keys.some(key => key in wanted) || (now['tls-min-version'] === 'TLS1.3' && now['cipher-suites']))
     return []
