@@ -68,7 +68,7 @@ export const SYSTEM_COMMANDS: ShellFunctions = {
 const SUCCEEDING = [
   ...[':', 'exec', 'export', 'umask', 'unset', 'sync', 'flush_links', 'systemctl reset-failed'],
   ...['is_loaded', 'save_worker_pids', 'require_token_url', 'wait_closed', 'keep_data_on_purge'],
-  ...['recreate_directory', 'rmdir', 'curl', 'require_sha256', 'tar'],
+  ...['recreate_directory', 'rmdir', 'curl', 'require_sha256', 'tar', 'reconnect_to_peers'],
 ]
 
 /** Commands that change nothing that the simulation has. They are not in the log, and no kill comes before them. */

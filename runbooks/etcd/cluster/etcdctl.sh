@@ -137,6 +137,14 @@ advertises_peer() { # ADDRESS:PORT: whether the member's settings have this peer
   grep -hsiE '^[^#]*advertise[-_]peer[-_]urls' /etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service | grep -qwF "//$1"
 }
 
+# The leader's last attempts at an old peer URL can time out after the member has connected. The leader then counts the
+# member as disconnected, and refuses new members, until the member opens its streams again. etcd does so immediately.
+# Shown as: after $2 s, close the connections to the peers' port $1, with ss -K
+reconnect_to_peers() { # PORT SECONDS
+  pause "$2"
+  ss -K -Htn state established "( dport = :$1 )" >/dev/null 2>&1 || :
+}
+
 # etcd refuses a change of its members for some seconds after another change, or while a member connects.
 retry_unless() { # ERROR COMMAND...: repeats the command until it succeeds, or this error shows that nothing is left to do
   harmless=$1
