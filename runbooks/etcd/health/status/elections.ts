@@ -37,9 +37,15 @@ function unplannedWins({ signs }: Logged): Sign[] {
   })
 }
 
-/** With one or two members, each restart of a member ends with an election. */
-export function* frequentElections(members: Logged[], size: number): Findings {
-  const starts = size < 3 ? members.flatMap(member => timesOf(member, 'start')) : []
+/** The times at which a member has started after a stop that was no crash. */
+const plannedStarts = ({ signs }: Logged): number[] =>
+  signs
+    .filter(({ sign }) => sign === 'start' || sign === 'stop')
+    .flatMap(({ sign, ms }, at, all) => (sign === 'start' && all[at - 1]?.sign === 'stop' ? ms : []))
+
+/** While a cluster has two members, each restart of a member ends with an election. */
+export function* frequentElections(members: Logged[]): Findings {
+  const starts = members.flatMap(plannedStarts)
   const elections = members
     .flatMap(unplannedWins)
     .filter(({ ms }) => !starts.some(start => Math.abs(ms - start) < 30_000))

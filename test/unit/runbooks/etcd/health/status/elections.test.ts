@@ -9,6 +9,7 @@ import {
 import { sandbox } from '../../../../../simulation/sandbox.ts'
 
 const START = 'starting an etcd server'
+const STOP = 'received signal; shutting down'
 const LOST = 'raft.node: 3b85 lost leader a910 at term 2'
 const LATE =
   'leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk'
@@ -17,7 +18,7 @@ const transfer = (term: number) =>
   `3b85 [term ${term - 1}] received MsgTimeoutNow from a910 and starts an election to get leadership.`
 
 /** The lines are `step` seconds apart. A list has the message, and a field that a client has chosen. */
-const warnings = async (t: TestContext, messages: (string | string[])[], { step = 60, size = 3 } = {}) => {
+const warnings = async (t: TestContext, messages: (string | string[])[], { step = 60 } = {}) => {
   const box = sandbox(t)
   const lines = messages.map((one, at) => {
     const [msg, request] = [one].flat()
@@ -33,7 +34,7 @@ const warnings = async (t: TestContext, messages: (string | string[])[], { step 
   box.stub('journalctl', `cat ${box.at('log')}`)
   await box.run([sh`slowness_in_log etcd.service`])
   const member = { name: 'etcd1', signs: parseSigns(box.read('printed')!) }
-  return [...frequentElections([member], size), ...lateHeartbeats(member)].map(({ kind }) => kind)
+  return [...frequentElections([member]), ...lateHeartbeats(member)].map(({ kind }) => kind)
 }
 
 const thrice = (lines: (term: number) => (string | string[])[]) => [3, 4, 5].flatMap(lines)
@@ -60,10 +61,11 @@ test('a transfer of leadership, and the election after a start, do not count', a
   )
 })
 
-test('with two members, the election next to a restart does not count', async t => {
-  const log = thrice(term => [LOST, won(term), START])
+test('the election next to a planned restart does not count, but the one next to a crash does', async t => {
+  const log = thrice(term => [LOST, won(term), STOP, START])
+  const crashes = log.filter(line => line !== STOP)
   assert.deepEqual(
-    [await warnings(t, log, { step: 5, size: 2 }), await warnings(t, log, { step: 5 })],
+    [await warnings(t, log, { step: 5 }), await warnings(t, crashes, { step: 5 })],
     [[], ['elections']],
   )
 })
