@@ -40,7 +40,7 @@ zx() { if [[ $1 == *status.ts ]]; then runbook status; else counted "$*" answere
 
 is_healthy() {
   run -0 runbook status
-  [[ $output == *'! Patroni 3.0.2 '*'1 warning, nothing urgent'* ]]
+  [[ $output == *Healthy*'pause Patroni 3.0.2 '* ]]
   run -0 runbook all --dry-run
 }
 
