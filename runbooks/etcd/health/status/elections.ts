@@ -45,10 +45,11 @@ const plannedStarts = ({ signs }: Logged): number[] =>
 
 /** While a cluster has two members, each restart of a member ends with an election. */
 export function* frequentElections(members: Logged[]): Findings {
-  const starts = members.flatMap(plannedStarts)
-  const elections = members
-    .flatMap(unplannedWins)
-    .filter(({ ms }) => !starts.some(start => Math.abs(ms - start) < 30_000))
+  const elections = members.flatMap(unplannedWins)
+  for (const start of members.flatMap(plannedStarts)) {
+    const at = elections.findIndex(({ ms }) => Math.abs(ms - start) < 30_000)
+    if (at >= 0) elections.splice(at, 1)
+  }
   if (elections.length < 3) return
   const message = `The members held ${elections.length} unplanned elections in the last 15 minutes. Clients wait during each`
   yield warn('elections', message, DIAGNOSE)

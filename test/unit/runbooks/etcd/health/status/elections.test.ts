@@ -70,6 +70,11 @@ test('the election next to a planned restart does not count, but the one next to
   )
 })
 
+test('a planned restart explains only one election', async t => {
+  const log = [STOP, START, LOST, won(2), ...thrice(term => [LOST, won(term)])]
+  assert.deepEqual(await warnings(t, log, { step: 1 }), ['elections'])
+})
+
 test('late heartbeats are a warning only if they last', async t => {
   const log = Array<string>(30).fill(LATE)
   assert.deepEqual(await warnings(t, log, { step: 5 }), ['late-heartbeats'])
