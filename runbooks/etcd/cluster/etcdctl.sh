@@ -137,12 +137,18 @@ advertises_peer() { # ADDRESS:PORT: whether the member's settings have this peer
   grep -hsiE '^[^#]*advertise[-_]peer[-_]urls' /etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service | grep -qwF "//$1"
 }
 
+own_connections() { # PORT: prints the local address of each connection that etcd has opened to this port
+  ss -Htnp state established "( dport = :$1 )" | grep -F ",pid=$(systemctl show -p MainPID --value etcd.service)," | awk '{ print $3 }'
+}
+
 # The leader's last attempts at an old peer URL can time out after the member has connected. The leader then counts the
 # member as disconnected, and refuses new members, until the member opens its streams again. etcd does so immediately.
-# Shown as: after $2 s, close the connections to the peers' port $1, with ss -K
+# Shown as: after $2 s, close etcd's connections to the peers' port $1, with ss -K
 reconnect_to_peers() { # PORT SECONDS
   pause "$2"
-  ss -K -Htn state established "( dport = :$1 )" >/dev/null 2>&1 || :
+  own_connections "$1" | while read -r address; do
+    ss -K -Htn state established "( sport = :${address##*:} and dport = :$1 )" >/dev/null 2>&1 || :
+  done
 }
 
 # etcd refuses a change of its members for some seconds after another change, or while a member connects.

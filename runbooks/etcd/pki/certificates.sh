@@ -81,7 +81,7 @@ put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches
 # The connection of etcd's HTTP gateway to its own member stays. A gateway's watch ends with the connection of its client.
 # An old Patroni repeats a request whose connection closes, but demotes PostgreSQL after an error from the gateway.
 client_sockets() { # PORT: prints the cookie and the remote address of each connection
-  own=$(ss -Htnp state established "( dport = :$1 )" | grep -F ",pid=$(systemctl show -p MainPID --value etcd.service)," | awk '{ print $3 }')
+  own=$(own_connections "$1")
   sockets=$(ss -Htne state established "( sport = :$1 )") || return
   printf %s "$sockets" | OWN=$own awk '
     BEGIN { split(ENVIRON["OWN"], all); for (at in all) is_own[all[at]] }
