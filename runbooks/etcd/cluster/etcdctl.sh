@@ -137,10 +137,6 @@ advertises_peer() { # ADDRESS:PORT: whether the member's settings have this peer
   grep -hsiE '^[^#]*advertise[-_]peer[-_]urls' /etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service | grep -qwF "//$1"
 }
 
-own_connections() { # PORT: prints the local address of each connection that etcd has opened to this port
-  ss -Htnp state established "( dport = :$1 )" | grep -F ",pid=$(systemctl show -p MainPID --value etcd.service)," | awk '{ print $3 }'
-}
-
 # The leader's last attempts at an old peer URL can time out after the member has connected. The leader then counts the
 # member as disconnected, and refuses new members, until the member opens its streams again. etcd does so immediately.
 # Shown as: after $2 s, close etcd's connections to the peers' port $1, with ss -K

@@ -77,6 +77,10 @@ put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches
   done
 }
 
+own_connections() { # PORT: prints the local address of each connection that etcd has opened to this port
+  ss -Htnp state established "( dport = :$1 )" | grep -F ",pid=$(systemctl show -p MainPID --value etcd.service)," | awk '{ print $3 }'
+}
+
 # A client that reconnects can get the same port again, but the socket has a new cookie.
 # The connection of etcd's HTTP gateway to its own member stays. A gateway's watch ends with the connection of its client.
 # An old Patroni repeats a request whose connection closes, but demotes PostgreSQL after an error from the gateway.
